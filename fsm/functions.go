@@ -20,10 +20,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// NewAdoptionBar returns a command that bars the token with that hash, and ends no token of the cluster.
+// NewAdoptionBar returns a command that prevents the adoption of the old server's token with that
+// hash. The command ends no token of the cluster.
 func NewAdoptionBar(h token.Hash) Command { return adoption.NewAdoptionBar(h) }
 
-// OwedTokenKey returns the key of a token whose accessor is not known.
+// OwedTokenKey returns the OwedRevocation.Key of an old server's token whose accessor is not known.
 func OwedTokenKey(h token.Hash) token.Accessor { return adoption.OwedTokenKey(h) }
 
 // EncodeBatchToken returns the bytes to seal.
@@ -32,7 +33,8 @@ func EncodeBatchToken(b *BatchToken) ([]byte, error) { return core.EncodeBatchTo
 // DecodeBatchToken is the inverse of EncodeBatchToken.
 func DecodeBatchToken(body []byte) (*BatchToken, error) { return core.DecodeBatchToken(body) }
 
-// NewByBatch wraps c, which must have an epoch and no caller.
+// NewByBatch wraps c as a command that the batch token b sends. The Caller of c must have an epoch
+// and no token.
 func NewByBatch(b *BatchToken, c Command) (*ByBatch, error) { return core.NewByBatch(b, c) }
 
 // HeaderVersion returns the cluster version in the body of a HeaderRow.
@@ -50,7 +52,7 @@ func DecodeTokenRow(body string, row *forest.TokenRow) error { return core.Decod
 // RevokesOtherTokens reports whether c may revoke tokens other than its caller.
 func RevokesOtherTokens(c Command) bool { return core.RevokesOtherTokens(c) }
 
-// NewForRequest wraps c.
+// NewForRequest wraps c with the ID of the request that sends it.
 func NewForRequest(request string, c Command) (*ForRequest, error) {
 	return core.NewForRequest(request, c)
 }
@@ -58,11 +60,11 @@ func NewForRequest(request string, c Command) (*ForRequest, error) {
 // Errorf returns an Error with a formatted message.
 func Errorf(c Code, format string, args ...any) *Error { return core.Errorf(c, format, args...) }
 
-// PreselectionOf returns the request that prepares c or the command inside of it, "" if there is nothing to
-// prepare.
+// PreselectionOf returns the request that prepares the filter of c, or of the command that c wraps.
+// It returns "" if there is no filter to prepare.
 func PreselectionOf(c Command) PreselectionRequest { return core.PreselectionOf(c) }
 
-// NewOnce wraps c, which must have a caller.
+// NewOnce wraps c with the idempotency key k. c must have a caller.
 func NewOnce(k idempotency.Key, request idempotency.Digest, memo []byte, c Command) (*Once, error) {
 	return core.NewOnce(k, request, memo, c)
 }
@@ -97,7 +99,7 @@ func SummarizeChanges(changes []RestoreChange) string { return core.SummarizeCha
 // Switches returns the names of all switches.
 func Switches() []Switch { return core.Switches() }
 
-// CostOf returns the units that the budget of its caller must have left for c.
+// CostOf returns the units that the token budget of the caller must have left to pay for c.
 func CostOf(c Command) uint64 { return core.CostOf(c) }
 
 // RefuseSpending returns the refusal by a budget that has less than cost units left.
@@ -124,8 +126,8 @@ func RowsOfTable(t kv.Table) (rows []SecretRow) { return kvstore.RowsOfTable(t) 
 // SerialText returns the bytes of a serial number in the form "3f:0a:91".
 func SerialText(serial string) string { return leases.SerialText(serial) }
 
-// CountUnrevocableLeases returns how many leases of the present state could no longer be revoked if the
-// snapshot replaced it.
+// CountUnrevocableLeases returns how many leases of the present state, now, could no longer be
+// revoked if the snapshot replaced that state.
 func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 	return leases.CountUnrevocableLeases(snapshot.core, now.core)
 }
@@ -136,12 +138,14 @@ func MFALockoutError(l mfa.Lockout, now token.Instant) error { return loginmfa.M
 // DefaultAutopilot returns the settings that apply until PutAutopilot changes them.
 func DefaultAutopilot() Autopilot { return members.DefaultAutopilot() }
 
-// VersionSteps returns the commands that put versions back into the secret at p, whose complete history s describes.
+// VersionSteps returns the commands that put versions back into the secret at p. s is that secret
+// with its complete history.
 func VersionSteps(caller Caller, p SecretPath, s kv.Secret, versions []kv.Version) []Command {
 	return recovery.VersionSteps(caller, p, s, versions)
 }
 
-// RecoveredSize weighs the content of a command.
+// RecoveredSize returns the size that content with these bytes and rows counts for in a command of a
+// recovery. Each row adds a fixed amount, because it causes work regardless of its length.
 func RecoveredSize(bytes, rows int) int { return recovery.RecoveredSize(bytes, rows) }
 
 // EncodeCommand returns the kind and the CBOR body of c.
@@ -153,8 +157,8 @@ func DecodeCommand(k Kind, body []byte) (Command, error) { return registry.Decod
 // RowNames returns the display name of each kind of snapshot rows.
 func RowNames() map[RowKind]string { return registry.RowNames() }
 
-// OriginMismatch returns the reason why the snapshot does not come from the cluster with the state now, ""
-// if it does.
+// OriginMismatch returns the reason why the snapshot does not come from the cluster whose present
+// state is now. It returns "" if the snapshot does come from that cluster.
 func OriginMismatch(snapshot, now *Machine) string {
 	return restore.OriginMismatch(snapshot.core, now.core)
 }

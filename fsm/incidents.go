@@ -37,5 +37,6 @@ const (
 	RowNameChange        = incident.RowNameChange
 )
 
-// WholeIncidentVersion is the cluster version from which an incident covers all that its source has requested.
+// WholeIncidentVersion is the cluster version from which an incident covers every credential that
+// its stolen source has requested.
 const WholeIncidentVersion = core.WholeIncidentVersion

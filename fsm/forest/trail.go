@@ -6,12 +6,13 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxTrailWalk is the number of ancestors that the trail of a child may need. A deeper child stores its
-// origin, so a holder cannot choose the cost of a request.
+// maxTrailWalk is the number of ancestors that are read to derive the trail of a child. A deeper
+// child stores its own origin, so that a holder cannot make requests costly by building a deep tree.
 const maxTrailWalk = 32
 
-// maxToldOrigin is the size of an origin beyond which children store a shortened one. Without it, a holder
-// could let an origin grow for ever by orphaning one child after the other.
+// maxToldOrigin is the size of the largest origin from which a child derives its own. Below a larger
+// origin, a child stores a shortened one. Without this bound, a holder could let an origin grow for
+// ever by orphaning one child after the other.
 const maxToldOrigin = 6 << 10
 
 // Trail returns the trail of the token, which must be alive.
@@ -20,14 +21,16 @@ func (t Token) Trail() token.Trail {
 	return z.Trail(t.ref)
 }
 
-// Makers returns the trail of the token's makers. The token must be alive.
+// Makers returns the trail of the credentials that have made the token, which lacks the token's own
+// step. The token must be alive.
 func (t Token) Makers() token.Trail {
 	z := t.forest.unfrozen()
 	return z.trailWith(t.ref)
 }
 
-// TellsOrigin reports whether a new child of the token needs no origin of its own. A child derives only
-// the first line from its parent, because a later rotation of the parent does not concern it.
+// TellsOrigin reports whether a new child can derive its origin from the token, and so need not
+// store one. A child derives only the first line of its parent's trail, because a later rotation of
+// the parent does not concern the child.
 func (t Token) TellsOrigin() bool {
 	f, r := t.forest, t.ref
 	for range maxTrailWalk {
@@ -43,8 +46,9 @@ func (t Token) TellsOrigin() bool {
 	return false
 }
 
-// OriginOfCopy returns the origin that a copy of the token must store. An orphan that is still linked to its
-// revoked parent has not stored its own yet.
+// OriginOfCopy returns the origin that a copy of the token must store. An orphan that is still
+// linked to its revoked parent has not stored its origin yet, so the result is derived from its
+// makers.
 func (t Token) OriginOfCopy() token.Origin {
 	if f := t.forest; f.nodes.get(t.ref).parent != f.Parent(t.ref) {
 		return t.Makers().Pack()
@@ -67,7 +71,7 @@ func (z *Frozen) DisplayName(r Ref) string {
 	return d.text()
 }
 
-// trailWith returns the makers of r, followed by own.
+// trailWith returns the trail of the makers of r, followed by the steps in own.
 func (z *Frozen) trailWith(r Ref, own ...token.Step) token.Trail {
 	steps := append(make([]token.Step, 0, 4), own...)
 	top := r
@@ -87,7 +91,7 @@ func (z *Frozen) trailWith(r Ref, own ...token.Step) token.Trail {
 }
 
 // derivesOrigin reports whether r stores no origin, and derives it from its parent. That parent may
-// be orphaning.
+// be in the state Orphaning.
 func (z *Frozen) derivesOrigin(r Ref) bool {
 	return z.nodes.at(uint32(r)).parent != 0 && sparseAt(z.origins.ofToken.pages, r) == 0
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// TrailScreen tells which tokens a source cannot cover, without building their trails. It reads each token
-// and each stored origin once.
+// TrailScreen rules out the tokens that the source of an incident cannot cover, without building
+// their trails. It reads each token and each stored origin once.
 type TrailScreen struct {
 	// Methods has the UUIDs of the login methods for Screening.StartsAtMethod.
 	Methods map[string]bool
@@ -16,10 +16,12 @@ type TrailScreen struct {
 	source          *token.Source
 	tokens, origins []Screening // caches, by index
 	unknown         []Ref
-	// step is that of the last token, and node that token. Neighbors often differ only in their IDs.
+	// step is the step of the token that was read last, and node is the token from which it was
+	// decoded. They are reused, because neighboring tokens often differ only in their IDs.
 	step token.Step
 	node node
-	// makers are those of the last call of Trail, which shares them with its siblings.
+	// makers caches the makers of the token in the last call of Trail. sharedBy identifies that
+	// token and its siblings, which have the same makers.
 	makers   token.Trail
 	sharedBy siblings
 }
@@ -86,7 +88,8 @@ func (s *TrailScreen) readStep(r Ref) {
 	}
 }
 
-// screenMakers needs the step of r, and the result of a parent that tells its origin.
+// screenMakers screens the makers of r. s.step must be the step of r. If r derives its origin from
+// its parent, that parent must have been screened.
 func (s *TrailScreen) screenMakers(r Ref) Screening {
 	z := s.frozen
 	if z.derivesOrigin(r) {

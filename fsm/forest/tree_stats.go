@@ -48,8 +48,8 @@ func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
 	return s
 }
 
-// countTrees measures the subtrees of tops. The open branches of the result are the tops that are
-// below no other one.
+// countTrees measures the subtrees of tops. The field open of the result has those tops that are
+// below no other top.
 func (c *LiveView) countTrees(tops []Ref) *treeCounter {
 	c.ensureScanned()
 	m := &treeCounter{

@@ -11,11 +11,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A rotation replaces the secret of a token, its key, and nothing else. The token keeps the hash of
-// its first key as its name in all areas of the state, so it keeps its children, leases, uses and
-// locks, and no limit is counted twice. The node that receives a request translates the hash of the
-// key into that name; see Rotations.Resolve. A rotation begins an authorisation epoch, so a command
-// that rests on an outdated translation is stale.
+// A rotation replaces only the secret of a token, which is called its key. The token keeps the hash
+// of its first key as its name in all areas of the state. It therefore keeps its children, leases,
+// uses and locks, and counts against no limit twice. The node that receives a request translates the
+// hash of the presented key into that name; see Rotations.Resolve. A rotation begins an
+// authorisation epoch, so a command that relies on an outdated translation is stale.
 
 // Rotation holds the keys of a rotated token. It is immutable. The CBOR keys are on disk: never
 // reuse one.
@@ -27,22 +27,25 @@ type Rotation struct {
 	PreviousEnd token.Instant `cbor:"4,keyasint,omitempty"`
 	At          token.Instant `cbor:"5,keyasint"`
 	Epoch       uint64        `cbor:"6,keyasint"` // of the last change
-	// BySelf reports that a holder of Previous has received Key.
+	// BySelf reports that the token has rotated itself, so a holder of Previous has received Key.
 	BySelf  bool `cbor:"7,keyasint,omitempty"`
 	Limited bool `cbor:"8,keyasint,omitempty"` // the token has a number of uses
-	// KeptUntil is set after a use-limited token was removed. Repeats of its last use must still find
-	// their answers and receipts.
+	// KeptUntil is set when a use-limited token is removed. The rotation stays until then, because
+	// repeats of the token's last use must still find their answers and receipts.
 	KeptUntil token.Instant `cbor:"9,keyasint,omitempty"`
-	// Origin is the first key of the lineage to which Key belongs if BySelf is set, and Previous
-	// otherwise. It is zero if that key has not come from a rotation by the token itself.
+	// Origin is the first key of a lineage, that is, of a series of rotations by the token itself.
+	// If BySelf is set, it is the lineage of Key, and otherwise that of Previous. Origin is zero if
+	// that key has not come from a rotation by the token itself.
 	Origin token.Hash `cbor:"10,keyasint,omitzero"`
 }
 
-// LineageVersion is the cluster version from which a key that has rotated itself can end its token
-// after the overlap, too. From then on, a token also records who has rotated it as an issuer.
+// LineageVersion is the cluster version from which a key that has rotated itself can still revoke
+// its token after the overlap. From then on, a rotation also adds the entities of its caller to the
+// issuers of the token.
 const LineageVersion = 7
 
-// OriginAfter returns the Origin that a rotation by the key itself leads to. r may be nil.
+// OriginAfter returns the Origin of the next rotation if the token rotates itself with key. r is the
+// last rotation, and may be nil.
 func (r *Rotation) OriginAfter(key token.Hash) token.Hash {
 	if r == nil || !r.BySelf || r.Origin.IsZero() {
 		return key
@@ -79,8 +82,9 @@ func (t Rotations) Of(h token.Hash) *Rotation { return ordered.At(t.byHash, stri
 // OfLineage returns the rotation whose Origin begins a lineage, nil if there is none.
 func (t Rotations) OfLineage(l token.Lineage) *Rotation { return ordered.At(t.byLineage, string(l[:])) }
 
-// KeyOrOrigin returns the Origin of the lineage l, which stands for its keys that have ended.
-// It returns key if that works, or if no rotation has the lineage.
+// KeyOrOrigin returns the Origin of the lineage l in place of a key that no longer works, because
+// the Origin stands for all ended keys of its lineage. It returns key if key still works, or if no
+// rotation has the lineage.
 func (t Rotations) KeyOrOrigin(key token.Hash, l token.Lineage, now token.Instant) token.Hash {
 	if r := t.OfLineage(l); r != nil && key != r.Key && !r.acceptsPrevious(key, now) {
 		return r.Origin
@@ -96,8 +100,9 @@ func (t Rotations) ofOrigin(key token.Hash) *Rotation {
 	return nil
 }
 
-// Replaced returns the rotation that has replaced a key, if the holder of that key may still have a
-// working one. Otherwise it returns nil. Origin stands for all keys of its lineage.
+// Replaced returns the rotation that has replaced key, if the holder of key may still have a working
+// key: the overlap is running, or the token has rotated itself. Otherwise it returns nil. An Origin
+// as key stands for all keys of its lineage.
 func (t Rotations) Replaced(key token.Hash, now token.Instant) *Rotation {
 	r := t.Of(key)
 	if r == nil || key != r.Previous {
@@ -110,7 +115,8 @@ func (t Rotations) Replaced(key token.Hash, now token.Instant) *Rotation {
 }
 
 // Resolve returns the Record.Hash of the token that a key stands for at now. If the key no longer
-// works, no token has the result. end is the end of the overlap for a previous key, and 0 otherwise.
+// works, it returns a hash that no token has. end is the end of the overlap for a previous key, and
+// 0 otherwise.
 func (t Rotations) Resolve(key token.Hash, now token.Instant) (h token.Hash, end token.Instant) {
 	switch r := t.Of(key); {
 	case r == nil:
@@ -215,8 +221,8 @@ func (a *rotationArea) Sweep(*Machine) {
 	}
 }
 
-// releaseKey makes a hash available to a new token or key, if a dead token has had it as a key. It
-// returns false if a living token has it.
+// releaseKey makes the hash h available to a new token or key, by dropping the rotation of a dead
+// token that has h. It returns false if the rotation with h belongs to a live token.
 func (ts *Tokens) releaseKey(h token.Hash) bool {
 	r := ts.Rotations.Of(h)
 	if r == nil {
@@ -259,8 +265,9 @@ func (*rotationArea) Scoped()         {}
 // changeOfTokenKey is the kind of the RestoreChange that names tokens by their accessors.
 const changeOfTokenKey = "token_key"
 
-// CompareKeys adds the tokens for which the restored state m undoes a rotation or the early end of an
-// overlap. The key that works again has often been replaced because it leaked.
+// CompareKeys adds to c the tokens for which the restored state m undoes a rotation or the early end
+// of an overlap. The operator must know them, because the key that works again has often been
+// replaced after a leak.
 func (m *Machine) CompareKeys(c *RestoreComparison) {
 	for present := range FrozenOf[Rotations](c.Present).all {
 		rec, alive := m.Lookup(present.Token, c.Now)

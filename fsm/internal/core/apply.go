@@ -14,8 +14,9 @@ import (
 // microsecond, so the largest step takes no longer than one or two disk syncs.
 const ReclaimStep = 4096
 
-// markStep is the number of tokens of a revocation by filter that one log entry marks. Such tokens
-// are scattered over memory, and after the freeze of a dry run each can cost the copy of a page.
+// markStep is the number of tokens that one log entry marks as revoked for a revocation by filter.
+// These tokens are scattered over memory. After a dry run has frozen the forest, marking each of
+// them can cost the copy of a page.
 const markStep = 512
 
 // sweepStep is the number of expired idempotency records that one log entry removes. It is larger
@@ -76,8 +77,9 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	return results, nil
 }
 
-// costlyStep is the number of costly tokens after which an entry stops removing dead tokens. Ending
-// the holder of tied certificates, for example, costs many times as much as removing another token.
+// costlyStep is the number of costly tokens after which an entry stops removing dead tokens. A token
+// is costly if its removal takes many times as long as that of another one, for example because it
+// has tied certificates; see Hooks.CountCostlyTokens.
 const costlyStep = 256
 
 // reclaimTokens removes as many dead tokens as one entry may.
@@ -163,9 +165,12 @@ func (m *Machine) ApplyCommand(c Command) Result {
 	return r
 }
 
-// applyEffect is the only way to the apply method of a command, and the only place that refuses
-// growth. The command that fills the budget may exceed it: a full budget thus refuses small and
-// large growth alike, and freeing one object makes room for another of its size.
+// applyEffect runs the method Apply of a command whose caller is authorized. It is the only place
+// that refuses growth beyond the memory budget.
+//
+// It compares the usage before the command with the budget, so the command that fills the budget may
+// exceed it. A full budget thus refuses small and large growth alike, and freeing one object makes
+// room for another of its size.
 func (m *Machine) applyEffect(c Command, x *ApplyContext) Result {
 	g, grows := c.(Grower)
 	if grows && m.Budget.Limit() > 0 {
@@ -268,8 +273,9 @@ func (ts *Tokens) chargeUse(ref forest.Ref) *token.Record {
 	return new(ts.Forest.Record(ref))
 }
 
-// refund returns the uses to the caller of an unavailable command, because that command was not
-// applied and will be sent again. It reports whether it did so. At cluster version 0 the use is lost.
+// refund gives the charged uses back to the caller if r is a retryable refusal, because the command
+// was not applied and will be sent again. It reports whether it did so. At cluster version 0 the use
+// is lost.
 func (ts *Tokens) refund(c Command, caller forest.Ref, r *Result) bool {
 	if !ts.Meta.Supports(refundVersion) || !r.retryable() {
 		return false
@@ -291,9 +297,9 @@ func (m *Machine) revokeIfUsedUp(ref forest.Ref, charged *token.Record) {
 	m.Tokens.EndTree(ref, EventTokenUsedUp, "")
 }
 
-// markLimit returns how many tokens an entry marks, given the number that the entry itself has
-// revoked by filter. A large revocation leaves the marking to later entries, because requests have
-// already waited for its scan.
+// markLimit returns how many tokens an entry marks as revoked, given the number that the entry
+// itself has revoked by filter. An entry with a large revocation leaves the marking to later
+// entries, because requests have already waited for the scan of that revocation.
 func (md *Metadata) markLimit(revoked int) int {
 	switch {
 	case !md.Supports(markStepVersion):
@@ -305,8 +311,8 @@ func (md *Metadata) markLimit(revoked int) int {
 }
 
 // ReclaimPending reports whether the next log entry has clean-up work: dead tokens, their
-// idempotency records, or that of a feature. Tokens whose deaths are not audited
-// wait for PurgeDead and do not count.
+// idempotency records, or the work of a Reclaimer. Dead tokens that must be audited first do not
+// count, because they wait for a PurgeDead.
 func (m *Machine) ReclaimPending() bool {
 	f := m.Tokens.Forest
 	if f.Pending() && !m.audit.DefersPurge() {

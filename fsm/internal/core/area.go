@@ -28,22 +28,25 @@ type Area interface {
 	RowTypes(r *Restorer) []RowType
 	// Check verifies the invariants. It only reads.
 	Check(m *Machine) error
-	// BelongsTo tells whether the area goes back in time.
+	// BelongsTo returns the side of the area, which decides how a restore treats it.
 	BelongsTo() Side
 	// Memory lists the counts of the area for the memory budget. It is called once.
 	Memory() []MemoryCount
 }
 
-// Side tells what an area describes.
+// Side tells whether an area holds the data of clients, or the state that operates this cluster.
 type Side uint8
 
 // The sides.
 const (
-	// Data is what the clients have stored. It comes from the restored state. In a promotion, Merge
-	// sees an empty present, because a standby's own data are those of an earlier time as the primary.
+	// Data is the side of all that clients have stored. A restore takes it from the restored state.
+	// In a promotion, Merge sees an empty present state, because the standby's own data date from an
+	// earlier time in which it was the primary.
 	Data Side = 1
-	// Site operates this cluster. Such an area is a Merger, and sees the present state on each way back.
-	// It keeps that, except for what another cluster's data needs, such as its keys.
+	// Site is the side of the state that operates this cluster. An area of this side is a Merger,
+	// and sees the present state in every kind of restore, also in a promotion. It keeps the present
+	// state, except for the parts that the data of another cluster needs, such as that cluster's
+	// keys.
 	Site Side = 2
 )
 
@@ -82,7 +85,7 @@ type Sweeper interface {
 type Reclaimer interface {
 	// Reclaim does a bounded part of the work. It runs at the end of each entry.
 	Reclaim()
-	// ReclaimPending reports whether the leader must add an entry for more.
+	// ReclaimPending reports whether work is left, for which the leader must add an entry.
 	ReclaimPending() bool
 }
 

@@ -45,10 +45,12 @@ func (*EnableAudit) GoingBack(*Machine) Outcome { return FromPresent }
 func (*EnableAudit) Traits() Traits             { return Traits{OperatesCluster: true} }
 func (c *EnableAudit) Sender() Caller           { return c.Caller }
 
-// Growth uses the rescue reserve: devices are few, and may be needed to find the cause.
+// Growth uses the rescue reserve, because devices are few, and an operator may need one to find out
+// why the memory budget is full.
 func (*EnableAudit) Growth(*Machine) Growth { return rescueGrowth }
 
-// Apply makes all earlier authorisations stale: they would not be recorded at the new device.
+// Apply makes all earlier authorisations stale, because the new device would not record their
+// requests.
 func (c *EnableAudit) Apply(m *Machine, _ *ApplyContext) Result {
 	if err := m.audit.table.CheckDevice(c.Device); err != nil {
 		return RefuseFor(Invalid, err)
@@ -127,8 +129,8 @@ func (a *auditState) Check(*Machine) error {
 
 func (*auditState) BelongsTo() Side { return Site }
 
-// Merge keeps the present devices. The extra step invalidates a PurgeDead that is already proposed:
-// it was built for other dead tokens.
+// Merge keeps the present devices. It counts one extra purge step, so that a PurgeDead that is
+// already proposed has no effect: that command was built for the dead tokens of the present state.
 func (a *auditState) Merge(mg *RestoreMerge) {
 	if *a = mg.Present.audit; a.purge.Steps > 0 {
 		a.purge.Steps++
@@ -154,7 +156,7 @@ func (a *auditState) RowTypes(*Restorer) []RowType {
 	}
 }
 
-// restoreDevice adds the next device of a snapshot. check verifies the order.
+// restoreDevice adds the next device of a snapshot. Check verifies their order later.
 func (a *auditState) restoreDevice(d audit.Device) error {
 	a.setTable(&audit.Table{Devices: append(a.table.Devices, d), Headers: a.table.Headers})
 	return nil

@@ -41,11 +41,13 @@ func (r *Rules) BumpEpoch(key string) Result {
 	return Result{}
 }
 
-// decisionStale reports whether the authorisation of c at epoch is outdated: one of the caller's
-// policies or its entity has changed since, or other state that the command relies on. Unrelated changes do not
-// count, so writing many policies does not delay all other requests.
+// decisionStale reports whether the authorisation of c at epoch is outdated. It is outdated if one
+// of the caller's policies, the caller's entity, or other state that the command relies on has
+// changed since. Unrelated changes do not count, so writing many policies does not delay all other
+// requests.
 //
-// names calls changed for each of the caller's policies until one has changed. home is its namespace.
+// names calls changed for each of the caller's policies until one has changed. home is the caller's
+// namespace.
 func (m *Machine) decisionStale(
 	c Command, epoch uint64, home namespace.ID, login token.Login, names func(changed func(string) bool) bool,
 ) bool {
@@ -99,8 +101,9 @@ func (m *Machine) readsChanged(c Command) bool {
 	return ok && r.Conflicts(m)
 }
 
-// TokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo
-// contains warnings about policies that do not exist.
+// TokenPoliciesChanged reports whether a policy of the token that c creates has changed since epoch.
+// Such a change outdates the memo of an idempotency key, which contains warnings about policies that
+// do not exist.
 func (m *Machine) TokenPoliciesChanged(c Command, epoch uint64) bool {
 	return m.Rules.tokenPoliciesChanged(m.Namespaces.Acting(), c, epoch)
 }

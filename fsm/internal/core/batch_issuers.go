@@ -13,29 +13,35 @@ import (
 // batchIssuerVersion is the cluster version from which a batch token is bound to its BatchIssuer.
 const batchIssuerVersion = 7
 
-// maxBatchIssuers is small because a node tries each issuer on a token that it cannot decrypt.
+// maxBatchIssuers bounds the list of issuers. It is small because a node tries every issuer on a
+// token that it cannot decrypt.
 const maxBatchIssuers = 64
 
-// unboundGrace covers the requests that are under way when a cluster reaches batchIssuerVersion.
+// unboundGrace is the time after a cluster reaches batchIssuerVersion in which a batch token may
+// still be issued without a binding to the cluster. It covers the requests that are under way.
 const unboundGrace = time.Minute
 
-// issuerClockSlack allows for nodes whose clocks are ahead of their leader's. It is shorter than the
-// wait of a promotion, so it covers no token from the time in which a successor serves.
+// issuerClockSlack is added to the time at which an issuer was replaced, for nodes whose clocks are
+// ahead of their leader's. It is shorter than the wait of a promotion, so it admits no token from
+// the time in which the successor serves.
 const issuerClockSlack = 2 * time.Second
 
-// BatchIssuer is a cluster from the time at which it got its state until another cluster takes that
-// state over. Both clusters then have the same data keys, and the earlier one may serve on. It would
-// give batch tokens to callers that its successor has revoked, so the keys alone must not make a
-// token valid. A JWT names its issuer too: see Machine.Origin.
+// BatchIssuer identifies a cluster as the issuer of batch tokens, from the time at which it got its
+// state until another cluster takes that state over. Both clusters then have the same data keys, and
+// the earlier one may go on serving. It would give batch tokens to callers that its successor has
+// revoked, so the data keys alone must not make a token valid. A JWT names its issuer too; see
+// Machine.Origin.
 //
 // The issuer without a cluster stands for all clusters before batchIssuerVersion. The CBOR keys are on disk:
 // never reuse one.
 type BatchIssuer struct {
 	Cluster string `cbor:"1,keyasint,omitempty"`
-	// FirstEpoch is the store epoch in which the cluster got its state. It separates the returns of one cluster.
+	// FirstEpoch is the LastRestore.StoreEpoch in which the cluster got its state. It tells the
+	// issuers apart if the same cluster takes a state over more than once.
 	FirstEpoch uint64 `cbor:"2,keyasint,omitempty"`
-	// Last is the state that the successor has taken. Replaced is the time of that state by the issuer's
-	// clock, or that of the takeover for the issuer without a cluster. Both are zero until then.
+	// Last is the version of the state that the successor has taken over. Replaced is the time of
+	// that state by the issuer's clock. For the issuer without a cluster, Replaced is the time of
+	// the takeover. Both are zero until the takeover.
 	Last     revokedpath.Version `cbor:"3,keyasint,omitzero"`
 	Replaced token.Instant       `cbor:"4,keyasint,omitempty"`
 }
@@ -53,10 +59,13 @@ func (i BatchIssuer) SealContext() []byte {
 	return append(binary.BigEndian.AppendUint64(context, i.FirstEpoch), i.Cluster...)
 }
 
-// Covers reports whether a token of the issuer belongs to the history of this cluster. A state
-// issues tokens without a log entry, so the state Last may have issued them long after the takeover.
-// Only a later entry proves that a token is older, and releases before batchIssuerVersion write none.
-// The time is needed too, because the issuer may have started again from an earlier state.
+// Covers reports whether a token of the issuer belongs to the history of this cluster.
+//
+// The token of a replaced issuer must come from a state before Last. Issuing needs no log entry, so
+// the issuer may have issued tokens at Last long after the takeover, and only a later entry proves
+// that a token is older. The issuer without a cluster is exempt, because releases before
+// batchIssuerVersion write no such entry. The token's time is checked too, because the issuer may
+// have started again from an earlier state.
 func (i BatchIssuer) Covers(b *BatchToken) bool {
 	if b.Issued.Restores < i.FirstEpoch {
 		return false
@@ -72,11 +81,12 @@ func (i BatchIssuer) Covers(b *BatchToken) bool {
 // tokens. The caller must not modify them.
 func (m *Machine) BatchIssuers() []BatchIssuer { return m.issuers.orUnbound() }
 
-// originFormat is that of Origin: the cluster, its first epoch, and the version of the state.
+// originFormat is the format of Machine.Origin: the cluster, its first epoch, and the version of the
+// state.
 const originFormat = "%s %d %d %d"
 
-// Origin names the issuer and the present state, for a signed token. It is empty before
-// batchIssuerVersion.
+// Origin returns a text that names the issuer and the version of the present state, for a signed
+// token such as a JWT. It is empty before batchIssuerVersion.
 func (m *Machine) Origin() string {
 	if len(m.issuers) == 0 {
 		return ""
@@ -85,8 +95,9 @@ func (m *Machine) Origin() string {
 	return fmt.Sprintf(originFormat, own.Cluster, own.FirstEpoch, now.Restores, now.Index)
 }
 
-// HasOrigin reports whether a token with an Origin was signed by this cluster, or by a predecessor
-// in the part of its history that this cluster has.
+// HasOrigin reports whether a token with that Origin, signed at the time at, comes from this
+// cluster. A token of a predecessor counts if it was signed in the part of the history that this
+// cluster has taken over.
 func (m *Machine) HasOrigin(origin string, at token.Instant) bool {
 	var named BatchIssuer
 	b := BatchToken{Created: at}
@@ -108,8 +119,8 @@ func (m *Machine) HasOrigin(origin string, at token.Instant) bool {
 	})
 }
 
-// batchIssuers lists the cluster and those from which its state has come, newest first. It is empty before
-// batchIssuerVersion. A copy is immutable.
+// batchIssuers lists this cluster and the clusters from which its state has come, newest first. It
+// is empty before batchIssuerVersion. A copy is immutable.
 type batchIssuers []BatchIssuer
 
 func (l batchIssuers) orUnbound() batchIssuers {
@@ -119,8 +130,8 @@ func (l batchIssuers) orUnbound() batchIssuers {
 	return l
 }
 
-// bindIfDue makes the cluster an issuer once it has an ID and batchIssuerVersion. A clone that stays on an
-// earlier release then issues no more tokens for it.
+// bindIfDue makes the cluster an issuer once it has an ID and has reached batchIssuerVersion. From
+// then on, a clone that stays on an earlier release cannot issue tokens that this cluster accepts.
 func (l *batchIssuers) bindIfDue(m *Machine) {
 	if len(*l) == 0 && m.Initialized() && m.Meta.Supports(batchIssuerVersion) {
 		now := m.StateVersion()
@@ -133,8 +144,8 @@ func (l *batchIssuers) bindIfDue(m *Machine) {
 
 func (*batchIssuers) BelongsTo() Side { return Site }
 
-// Merge ends the issuer of the snapshot, unless it is the present one. The tokens of an issuer end when the
-// list drops it.
+// Merge marks the issuer of the snapshot as replaced and makes this cluster its successor, unless
+// that issuer is the present one. The list drops old issuers, and their tokens end with that.
 func (l *batchIssuers) Merge(mg *RestoreMerge) {
 	present, former, now := mg.Present.issuers, slices.Clone(l.orUnbound()), mg.Restored.Meta.At
 	ended := &former[0]

@@ -45,17 +45,18 @@ type BatchToken struct {
 	// Settled and Inherited are as in token.Record, from InheritanceVersion on.
 	Settled   bool             `cbor:"12,keyasint,omitempty"`
 	Inherited *token.Inherited `cbor:"13,keyasint,omitempty"`
-	// Limits are as in token.Record, from DelegationVersion on. Those of a child lack the ceilings,
-	// which follow from its parent unless the child is Elevated; see CreateToken.
+	// Limits are as in token.Record, from DelegationVersion on. The limits of a child omit the
+	// ceilings, which follow from its parent unless the child is Elevated; see CreateToken.
 	Limits   token.PackedLimits `cbor:"14,keyasint,omitempty"`
 	Elevated bool               `cbor:"15,keyasint,omitempty"`
 
-	// Budget is that of the creator, from TokenBudgetVersion on.
+	// Budget is the token budget of the creator, from TokenBudgetVersion on.
 	Budget token.BudgetID `cbor:"20,keyasint,omitempty"`
 	// Constraints are as in token.Record, from ConstraintsVersion on.
 	Constraints token.PackedConstraints `cbor:"57,keyasint,omitempty"`
-	// Resumed is set if the token was issued after all voters were off, and before their clocks agreed. It
-	// is just after the time at which they resumed. From CalendarVersion on.
+	// Resumed is set if the token was issued after all voters were off, and before their clocks
+	// agreed again. Its value is just after the time at which the voters resumed. It exists from
+	// CalendarVersion on.
 	Resumed token.Instant `cbor:"80,keyasint,omitempty"`
 }
 
@@ -166,9 +167,10 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 // childPathPrefix begins the source path of each token that has a parent.
 const childPathPrefix = "auth/token/create"
 
-// MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a
-// batch token of an entity. So may an earlier lock, after a change of the entity or its groups.
-// parent is "" for an orphan.
+// MayHaveStoppedBatchToken reports whether a revocation or a lock from the time at or later may
+// apply to a batch token of an entity. An earlier lock counts too if it selects by owner or group,
+// because a later change of the entity or its groups may have made it apply. parent is "" for an
+// orphan.
 func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor, at token.Instant) bool {
 	ring := m.Keyring()
 	now := m.Meta.At

@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
-// BatchLogin is a login that issues a batch token. The token is not stored. In one step, apply
+// BatchLogin is a login that issues a batch token. The token is not stored. In one step, Apply
 // checks that the user is not locked out and writes the storage of the login method. Transact must
 // have no Login and no Renew.
 type BatchLogin struct {
@@ -93,7 +93,8 @@ type ByBatch struct {
 	command Command // the decoded Inner and Body
 }
 
-// NewByBatch wraps c, which must have an epoch and no caller.
+// NewByBatch wraps c as a command that the batch token b sends. The Caller of c must have an epoch
+// and no token.
 func NewByBatch(b *BatchToken, c Command) (*ByBatch, error) {
 	o := &ByBatch{Token: *b}
 	return o, Enclose(o, &o.Inner, &o.Body, c)

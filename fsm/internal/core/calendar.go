@@ -49,8 +49,9 @@ type calendarArea struct{ token.Calendar }
 
 func (*calendarArea) BelongsTo() Side { return Site }
 
-// Merge keeps the present calendar for an earlier state of this cluster. Any other state has its own
-// cluster time, which resumes as if that cluster had been switched off since. Real time stays.
+// Merge keeps the present calendar if the snapshot is an earlier state of this cluster. Any other
+// state has its own cluster time, which resumes as if its cluster had been switched off since the
+// snapshot. A new era then keeps real time unchanged, if the offset between both times differs.
 func (a *calendarArea) Merge(mg *RestoreMerge) {
 	present, md := mg.Present.Calendar(), &mg.Restored.Meta
 	isOwnPast := mg.SameCluster && mg.Snapshot.At <= mg.Present.Meta.At

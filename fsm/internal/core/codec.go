@@ -41,8 +41,9 @@ func mustDecMode() cbor.DecMode {
 	return m
 }
 
-// EncodeCommand returns the kind and the CBOR body of c. It decodes the output of the CBOR library
-// again: a command that cannot be decoded would stop every node and must not be proposed.
+// EncodeCommand returns the kind and the CBOR body of c. If the CBOR library has encoded the body,
+// EncodeCommand decodes it again as a check: a command that cannot be decoded would stop every node,
+// and must not be proposed.
 func (r *Registry) EncodeCommand(c Command) (Kind, []byte, error) {
 	b, isFast, err := marshalCommand(c)
 	if err == nil && !isFast {
@@ -105,8 +106,9 @@ func checkLayer(outer uint8, inner Command) error {
 // InnerDecoder returns the command inside of a wrapper of the given layer.
 type InnerDecoder func(layer uint8, k Kind, body []byte) (Command, error)
 
-// Enclose puts inner into a wrapper, whose fields kind and body are. EncodeCommand checks the body later,
-// so no wrapper may be a FastCommand.
+// Enclose puts inner into the wrapper outer. kind and body point to the fields of outer that hold
+// the inner command. Enclose does not check that the body can be decoded. EncodeCommand does that
+// later, except for a FastCommand, so outer must not be one.
 func Enclose(outer AfterDecoder, kind *Kind, body *[]byte, inner Command) (err error) {
 	*kind = inner.Kind()
 	if *body, _, err = marshalCommand(inner); err != nil {

@@ -26,15 +26,16 @@ type Caller struct {
 type Target struct {
 	Token    token.Hash     `cbor:"1,keyasint,omitzero"`
 	Accessor token.Accessor `cbor:"2,keyasint,omitempty"`
-	// Lineage has no effect. It tells a Rewind that Token is a key which the state did not know, and
-	// names the lineage that the key may belong to. Since ArchiveVersion.
+	// Lineage is set if Token is a key that the proposer's state did not know, and names the lineage
+	// to which that key may belong. It has no effect in Apply. A Rewind uses it to find the token in
+	// an earlier state. Since ArchiveVersion.
 	Lineage token.Lineage `cbor:"3,keyasint,omitzero"`
 }
 
 // IsZero reports whether c has neither a token nor an epoch.
 func (c *Caller) IsZero() bool { return *c == Caller{} }
 
-// SetIfPresent copies an optional field of a command.
+// SetIfPresent copies the optional field to of a command into dst, unless the field is nil.
 func SetIfPresent[T any](dst, to *T) {
 	if to != nil {
 		*dst = *to

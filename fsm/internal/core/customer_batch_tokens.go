@@ -12,11 +12,13 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A batch token is not stored, so it cannot join a customer together with its creator. It ends instead.
-// An orphan does not name its creator, so a join ends all earlier orphans that the key may have made:
-// those with one of its policies, and those that name any customer.
+// A join adds an existing key to a customer. A batch token is not stored, so it cannot join together
+// with the key that has created it, and ends instead. An orphan does not name its creator, so a join
+// ends all earlier orphans that the key may have made: those that share a policy with the key, and
+// those that name any customer.
 
-// The names under which revokedPaths holds the joins. Their number does not grow with that of the keys.
+// The names under which revokedPaths records the joins. There is one name for each policy, so the
+// number of entries does not grow with the number of keys.
 const (
 	joinPrefix = ":join"
 	joinOfAny  = joinPrefix + "/any"
@@ -24,7 +26,8 @@ const (
 	maxJoinPolicies = 64
 )
 
-// joinOfPolicy uses a digest, because the name of a policy need not be a valid path.
+// joinOfPolicy returns the name under which the joins of keys with that policy are recorded. It uses
+// a digest, because the name of a policy need not be a valid path.
 func joinOfPolicy(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	return joinPrefix + "/" + hex.EncodeToString(sum[:8])
@@ -52,8 +55,9 @@ func (m *Machine) RecordJoin(joining []token.Record) {
 	}
 }
 
-// batchEndedByJoin reports whether a batch token would evade the budget, the locks or the revocation of a
-// customer that its creator has joined since. parent is the budget of its parent, if it has one.
+// batchEndedByJoin reports whether a batch token has ended because its creator has joined a customer
+// since. The token would otherwise evade the budget, the locks or the revocation of that customer.
+// parent is the budget of the token's parent, if it has one.
 func (m *Machine) batchEndedByJoin(b *BatchToken, parent token.BudgetID) bool {
 	if b.Budget == 0 && parent != 0 {
 		return true
@@ -76,7 +80,8 @@ func (m *Machine) batchEndedByJoin(b *BatchToken, parent token.BudgetID) bool {
 		return true
 	}
 	return slices.ContainsFunc(b.Policies, func(name string) bool {
-		// Nearly all tokens have the default policy, so it only counts alone.
+		// Nearly all tokens have the default policy, so it counts only if it is the token's sole
+		// policy.
 		counts := name != policy.Default || len(b.Policies) == 1
 		return counts && m.RevokedPaths.Revokes(joinOfPolicy(name), b.Issued)
 	})
@@ -103,7 +108,7 @@ func (p *revokedPaths) OnlyJoins() (joins revokedPaths) {
 	return joins
 }
 
-// keepJoins repeats the joins since the snapshot.
+// keepJoins copies the joins that have happened since the snapshot into the restored table.
 func (p *revokedPaths) keepJoins(mg *RestoreMerge) {
 	p.keep(slices.DeleteFunc(mg.Present.RevokedPaths.All(), func(e revokedpath.Entry) bool {
 		return !isJoin(e) || !mg.SnapshotVersion.Before(e.Version)

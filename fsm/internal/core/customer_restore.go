@@ -9,9 +9,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// keepCustomersOfKeys repeats the joins since the snapshot, so that a restore takes no key out of its
-// customer. The tokens that return into the tree or the budget of such a key join too, and are revoked
-// if they cannot. All present customers must exist in ts. It reads every token.
+// keepCustomersOfKeys puts each restored key into the customer that it has joined since the
+// snapshot, so that a restore takes no key out of its customer. The restored tokens in the tree or
+// the budget of such a key join too, and are revoked if they cannot. All present customers must
+// exist in ts. It reads every token.
 func (ts *Tokens) keepCustomersOfKeys(present *Tokens) {
 	if present.Budgets.Table.NumCustomers() == 0 {
 		return
@@ -21,7 +22,8 @@ func (ts *Tokens) keepCustomersOfKeys(present *Tokens) {
 	})
 }
 
-// RejoinKeys puts each token for which customerOf is not 0 into that customer, with its descendants.
+// RejoinKeys puts each token, with its descendants, into the customer that customerOf returns for
+// it, unless that is 0. It revokes the tokens that cannot join.
 func (ts *Tokens) RejoinKeys(customerOf func(forest.Ref, budget.Chain) token.BudgetID) {
 	var keys []forest.Ref
 	customers := map[forest.Ref]token.BudgetID{}
@@ -52,8 +54,8 @@ func (ts *Tokens) RejoinKeys(customerOf func(forest.Ref, budget.Chain) token.Bud
 	}
 }
 
-// customerSince returns the customer that a restored token with that chain has joined since the snapshot,
-// and 0 if there is none.
+// customerSince returns the customer that the token h has joined since the snapshot, and 0 if there
+// is none. ts is the present state, and restored is the token's chain of budgets in the snapshot.
 func (ts *Tokens) customerSince(h token.Hash, restored budget.Chain) token.BudgetID {
 	var id token.BudgetID
 	if restored.Customer() != nil {
@@ -69,8 +71,8 @@ func (ts *Tokens) customerSince(h token.Hash, restored budget.Chain) token.Budge
 	return 0
 }
 
-// rejoin puts a restored token into the customer id, and returns false if that is impossible. mayEnclose
-// reports whether an outermost budget belongs into that customer.
+// rejoin puts a restored token into the customer id, and returns false if that is impossible.
+// mayEnclose reports whether the token's outermost budget may be moved into that customer.
 func (ts *Tokens) rejoin(ref forest.Ref, id token.BudgetID, mayEnclose func(outer token.BudgetID) bool) bool {
 	table, rec := &ts.Budgets.Table, ts.Forest.Record(ref)
 	name := table.Customer(id).Name
@@ -104,9 +106,9 @@ func WithCustomer(meta map[string]string, name string) map[string]string {
 	return with
 }
 
-// NamesAnotherCustomer reports whether the metadata of rec has another customer than name. Joining never
-// replaces that value, because a lock may select the token by it. The customer of its creator counts too:
-// the holder of a key must not choose the one that pays.
+// NamesAnotherCustomer reports whether the metadata of rec names a customer other than name. Joining
+// never replaces that value, because a lock may select the token by it. The customer in the
+// creator's metadata counts too, because the holder of a key must not choose which customer pays.
 func NamesAnotherCustomer(rec *token.Record, name string) bool {
 	differs := func(meta map[string]string) bool {
 		other, has := meta[budget.CustomerKey]

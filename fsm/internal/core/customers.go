@@ -59,11 +59,12 @@ func (b *TokenBudgets) CheckName(id token.BudgetID, name string) (r Result, ok b
 	return r, true
 }
 
-// CheckCustomerKey returns a refusal and false if a caller with the budget creator, which may be 0,
-// cannot issue a key of a role with a plan to that customer. It ignores the limit of keys.
+// CheckCustomerKey returns a refusal and false if a caller cannot issue a key of the role ro, which
+// has a plan, to the customer with that id and name. creator is the caller's budget, and may be 0.
+// The plan's limit of keys is not checked.
 //
-// A token is in one chain of budgets, and that of a customer is always the outermost. So a key for
-// any other customer than the creator's own would leave the creator's budget.
+// A token is in one chain of budgets, and the budget of a customer is always the outermost one. A
+// key for any customer other than the creator's own would therefore escape the creator's budget.
 func (b *TokenBudgets) CheckCustomerKey(
 	ro *role.Role, creator, id token.BudgetID, name string,
 ) (r Result, ok bool) {

@@ -11,8 +11,8 @@ import (
 // nothing else removes dead tokens, so that no death is missing in the audit log after a failure of
 // a node or device.
 //
-// The first PurgeDead of a log only switches to this mode. A later one has no effect if After is
-// outdated: another node was faster, or a snapshot was restored.
+// The first PurgeDead of a log removes nothing, and only turns on this deferred removal. A later one
+// has no effect if After is outdated: another node was faster, or a snapshot was restored.
 type PurgeDead struct {
 	After uint64 `cbor:"1,keyasint,omitempty"` // PendingDeaths.After
 	Steps uint32 `cbor:"2,keyasint,omitempty"` // PendingDeaths.Steps
@@ -48,8 +48,9 @@ const (
 	DeathUsedUp  = "used up"
 )
 
-// newTokenDeath determines the reason of a death. Every revocation has a request, except those
-// before the first PurgeDead.
+// newTokenDeath determines the reason of a death. Every revocation records its request, except those
+// before the first PurgeDead. A token that has a deadline and no request therefore counts as
+// expired.
 func newTokenDeath(rec token.Record, t forest.DyingToken) TokenDeath {
 	d := TokenDeath{Token: rec, Reason: DeathRevoked, Request: t.Request}
 	switch {
@@ -70,8 +71,8 @@ type PendingDeaths struct {
 	Dead  []TokenDeath
 }
 
-// PendingDeaths returns the deaths to be audited next: at most those that limit reclaim steps
-// remove.
+// PendingDeaths returns the deaths to be audited next: the tokens that the next reclaim steps
+// remove. limit bounds the number of these steps.
 func (ts *Tokens) PendingDeaths(limit int) PendingDeaths {
 	d := PendingDeaths{Begun: ts.Audit.purge.Steps > 0, After: ts.Audit.purge.Steps}
 	if !ts.Audit.DefersPurge() || !ts.Forest.Pending() {
@@ -97,7 +98,7 @@ type ForRequest struct {
 	command Command // the decoded Inner and Body
 }
 
-// NewForRequest wraps c.
+// NewForRequest wraps c with the ID of the request that sends it.
 func NewForRequest(request string, c Command) (*ForRequest, error) {
 	o := &ForRequest{Request: request}
 	return o, Enclose(o, &o.Inner, &o.Body, c)

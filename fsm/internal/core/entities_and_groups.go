@@ -38,8 +38,8 @@ func (a *IdentityArea) NextStamp() identity.Stamp {
 // Bounds returns the bounds of identities at the present cluster version.
 func (a *IdentityArea) Bounds() identity.Bounds { return a.NextStamp().Bounds() }
 
-// Write applies an operator's change, which begins a new authorisation epoch. Entities and groups
-// store the epoch of their last change, so it takes no place among the changes of Rules.
+// Write applies an operator's change, which begins a new authorisation epoch. The change needs no
+// entry in Rules.Changes, because entities and groups store the epoch of their last change.
 func (a *IdentityArea) Write(change func(identity.Stamp) error) Result {
 	if err := change(a.NextStamp()); err != nil {
 		return RefuseFor(Invalid, err)
@@ -48,8 +48,8 @@ func (a *IdentityArea) Write(change func(identity.Stamp) error) Result {
 	return Result{}
 }
 
-// CauseIdentity is the cause of an EventPolicyChanged for a write of an entity or a group. The
-// clients of earlier releases empty their caches for that type of event.
+// CauseIdentity is the cause of an EventPolicyChanged for a write of an entity or a group. Such a
+// write uses that type of event because the clients of earlier releases empty their caches for it.
 const CauseIdentity = "identity"
 
 // BeginEpoch begins the epoch of NextStamp, with an event if the rights of tokens may have changed.
@@ -60,9 +60,10 @@ func (a *IdentityArea) BeginEpoch(rightsChanged bool) {
 	}
 }
 
-// adoptEarlierTokens prepares a state from before IdentityVersion. Its users keep their derived
-// IDs, and its children get the entity of their tree. It reads every token, once in the life of a
-// cluster: until it has finished, a disabled entity would keep a part of its tokens.
+// adoptEarlierTokens upgrades a state from before IdentityVersion. Its users keep their derived IDs,
+// and each child token gets the entity of its tree. It reads every token, once in the life of a
+// cluster. It does so in one step, because some tokens of a disabled entity would go on working
+// until it has finished.
 func (m *Machine) adoptEarlierTokens() {
 	for _, mt := range ordered.All(m.Mounts.Enabled) {
 		if mt.Auth() && mt.Path != TokenMount {
@@ -164,7 +165,8 @@ func (f frozenIdentities) Compare(c *RestoreComparison) {
 	})
 }
 
-// HasEntity reports whether an entity has that ID itself, and not through a merge.
+// HasEntity reports whether text is the ID of an entity. The ID of an entity that was merged into
+// another one does not count.
 func (m *Machine) HasEntity(text string) bool {
 	id, ok := identity.ParseID(text)
 	if ok {

@@ -6,8 +6,8 @@ import "fmt"
 // sessions): never renumber or reuse one.
 type Code uint8
 
-// The refusals of the whole project. Apply returns Invalid, Forbidden and NotFound; the cluster
-// layer returns Unavailable and OutcomeUnknown.
+// The codes of the refusals of the whole project. Apply never returns OutcomeUnknown. The cluster
+// layer returns that code, and also Unavailable.
 const (
 	Invalid        Code = 1 // the request can never succeed in this form
 	Forbidden      Code = 2 // caller unknown, expired, revoked or not allowed

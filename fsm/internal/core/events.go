@@ -72,7 +72,8 @@ type EventDetail struct {
 	Serial   string `json:"serial_number,omitempty"`
 	IssuedAt string `json:"request_path,omitempty"` // of the request that stored the certificate
 
-	// Namespace is the path of the namespace that has changed, or that has the other names.
+	// Namespace is the path of the namespace that has changed, or to which the names in the other
+	// fields belong.
 	Namespace   string       `json:"namespace_path,omitempty"`
 	NamespaceID namespace.ID `json:"namespace_id,omitempty"`
 
@@ -122,8 +123,8 @@ func (es *entryEvents) DropCreation(a token.Accessor) {
 	}
 }
 
-// addTree adds the end of a token and its descendants. For a large tree it adds one event with
-// More.
+// addTree adds the events for the end of a token and its descendants. For a large tree it adds only
+// the event of the top token, with More set.
 func (es *entryEvents) addTree(typ EventType, cause string, t forest.Token) {
 	top := len(es.List)
 	es.AddToken(typ, cause, t)
@@ -137,5 +138,5 @@ func (es *entryEvents) addTree(typ EventType, cause string, t forest.Token) {
 }
 
 // Events returns the events of the last entry that Apply has applied. The slice is valid until the
-// next one.
+// next entry.
 func (m *Machine) Events() []Event { return m.Meta.Events.List }

@@ -10,8 +10,9 @@ import (
 )
 
 // PreselectionRequest asks a replica to prepare the filter of a command. It is sent between nodes.
-// For a revocation in the original dialect, it is the text of the filter, which servers at cluster
-// version 3 expect. Otherwise the text follows one of these bytes, with which no filter begins.
+// For a revocation in the original dialect, it is only the text of the filter, as servers at cluster
+// version 3 expect. Otherwise one of the bytes below states the purpose, and the text follows. No
+// filter begins with one of these bytes.
 type PreselectionRequest string
 
 const (
@@ -20,8 +21,8 @@ const (
 	ForParsing    = "\x03" // a lock or notice that needs no scan
 )
 
-// PreselectionOf returns the request that prepares c or the command inside of it, "" if there is
-// nothing to prepare.
+// PreselectionOf returns the request that prepares the filter of c, or of the command that c wraps.
+// It returns "" if there is no filter to prepare.
 func PreselectionOf(c Command) PreselectionRequest {
 	if w, ok := c.(Wrapper); ok {
 		return PreselectionOf(w.Wrapped())
@@ -41,8 +42,8 @@ func (r PreselectionRequest) split() (purpose, text string, dialect filter.Diale
 }
 
 const (
-	// A Preselection serves an entry whose time is in this range around the local time. The entry
-	// has the leader's time, which may be behind.
+	// A Preselection is valid for an entry whose time lies within preselectionLife, starting at
+	// preselectionSkew before the local time. The entry has the leader's time, which may be behind.
 	preselectionSkew = time.Second
 	preselectionLife = 30 * time.Second
 	// maxPreselections bounds the frozen copies that wait for an entry.
@@ -116,7 +117,8 @@ func (p *Preselection) CurrentSelection(ts *Tokens) *forest.Preselection {
 	return p.selection
 }
 
-// Parse returns the filter of the command that has taken p.
+// Parse returns the filter with that text and dialect. It reuses the filter of p if that is the
+// same.
 func (p *Preselection) Parse(text string, dialect filter.Dialect) (*filter.Filter, error) {
 	if p.filter != nil && p.filter.String() == text && p.filter.Dialect() == dialect {
 		return p.filter, nil
@@ -146,8 +148,8 @@ func (c *preselections) dropExpired(now token.Instant) {
 	c.waiting = slices.DeleteFunc(c.waiting, func(p *Preselection) bool { return now > p.until })
 }
 
-// SelectTrees returns the matches of f with their descendants, in a Forest.LiveView. It scans all
-// tokens unless p, which may be nil, can be updated.
+// SelectTrees returns the tokens of view that match f, with their descendants. It scans all tokens,
+// unless it can bring the preselection p up to date. p may be nil.
 func (ts *Tokens) SelectTrees(
 	view *forest.LiveView, f *filter.Filter, p *forest.Preselection,
 ) (*forest.Revocation, error) {

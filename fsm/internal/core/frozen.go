@@ -51,10 +51,12 @@ func (f *Frozen) Index() uint64 { return f.header.Index }
 // Header returns the first snapshot row.
 func (f *Frozen) Header() HeaderRow { return f.header }
 
-// Portable returns the part of the state that restore.Merge takes from a snapshot. Its hash is
-// the same before and after a restore, also in another cluster, unless the restore keeps locks,
-// signing keys, failed logins, leases, certificates, disabled entities or storage entries, or the
-// snapshot is from before IdentityVersion. Its index is 0, so its storage entries have no versions.
+// Portable returns the part of the state that restore.Merge takes from a snapshot. The index of the
+// result is 0, so its storage entries have no versions.
+//
+// The hash of this part is the same before and after a restore, also in another cluster. It differs
+// if the restore keeps locks, signing keys, failed logins, leases, certificates, disabled entities
+// or storage entries, or if the snapshot is from before IdentityVersion.
 func (f *Frozen) Portable() *Frozen {
 	p := &Frozen{registry: f.registry, header: HeaderRow{Salt: f.header.Salt, Forest: f.header.Forest}}
 	for _, a := range f.areas {

@@ -5,38 +5,43 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Outcome is what becomes of a later command in a restore to a moment. It is a Fate, or a result of Fate.By.
+// Outcome tells how a restore to a moment treats a command that was applied after that moment. It is
+// a Fate, or a result of Fate.By.
 type Outcome interface {
 	Fate() Fate
-	// Keep repeats on the earlier state what must hold. It runs after the history has accepted the command.
+	// Keep repeats on the earlier state those effects of the command that must survive the restore.
+	// It runs after the replay of the later log has accepted the command.
 	Keep(Past)
 }
 
 // Fate classifies an Outcome. A command that takes access away must not be Undone.
 type Fate string
 
-// The fates. The restore of a snapshot has no log, so it keeps only what the areas take from the present.
+// The fates. They apply only to a restore to a moment. The restore of a snapshot has no log, so it
+// keeps only what the areas take from the present state.
 const (
-	// TokensHold keeps the tokens ended, used, renewed or rotated, as the events of the command name
-	// them. Its other effects are undone.
+	// TokensHold means that the tokens in the events of the command stay ended, used, renewed or
+	// rotated. The other effects of the command are undone.
 	TokensHold Fate = "tokens"
-	// RemovalsHold keeps what Outcome.Keep takes away, unless a later command with this fate gives it
-	// again. Without a Keep, the command can only give something again, and is otherwise undone.
+	// RemovalsHold means that the access which Outcome.Keep removes stays removed, unless a later
+	// command with this fate grants it again. A command without a Keep can only cancel such an
+	// earlier removal, and is otherwise undone.
 	RemovalsHold Fate = "removals"
-	// Repeated holds as far as Outcome.Keep repeats it.
+	// Repeated means that the command stays in effect as far as Outcome.Keep repeats it.
 	Repeated Fate = "repeats"
-	// FromPresent is for an effect that a Merger takes from the present state, so no name undoes it.
+	// FromPresent is for an effect that a Merger takes from the present state. An operator cannot
+	// undo such a command by naming it in the restore.
 	FromPresent Fate = "present"
 	// Undone is for a command that adds something, changes data or limits, or is housekeeping.
 	Undone Fate = "undoes"
-	// AsInner lets the command in a wrapper decide.
+	// AsInner is for a wrapper, whose fate is that of the command inside.
 	AsInner Fate = "inner"
 )
 
 func (f Fate) Fate() Fate { return f }
 func (Fate) Keep(Past)    {}
 
-// By returns the outcome that has this fate because of what keep does.
+// By returns an Outcome with this fate, whose method Keep calls keep.
 func (f Fate) By(keep func(Past)) Outcome { return keptOutcome{f, keep} }
 
 type keptOutcome struct {
@@ -59,7 +64,8 @@ type Past interface {
 	RevokeRevivedCaller(key token.Hash)
 }
 
-// DeletionHolds is the outcome of a command that deletes one object. target names that for the operator.
+// DeletionHolds returns the outcome of a command that deletes one object. target names the object
+// for the operator, and exists reports whether a state has it.
 func DeletionHolds(deletion Command, target string, exists func(*Machine) bool) Outcome {
 	return RemovalsHold.By(func(p Past) { p.KeepDeletion(deletion, target, exists) })
 }

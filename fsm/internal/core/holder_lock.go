@@ -13,10 +13,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// The locks of holders have a table of their own, so they take no room from those of
-// administrators, and no request evaluates a filter for them. Such a lock is attached to one token
-// and covers its tree. A covered token cannot create children or be orphaned, so the tree that
-// LockOwn has passed to forest.HintLock stays complete.
+// The locks of holders have a table of their own, so they take no room from the locks of
+// administrators, and no request evaluates a filter for them. A holder's lock is attached to one
+// token and covers that token's tree. A covered token cannot create children or be orphaned, so the
+// list of covered tokens that LockOwn has passed to forest.HintLock stays complete.
 
 // Bounds of the locks of holders.
 const (
@@ -51,7 +51,8 @@ type HolderLock struct {
 // Expired reports whether the lock has ended by now.
 func (l *HolderLock) Expired(now token.Instant) bool { return l.Until != 0 && l.Until <= now }
 
-// Trail lets an incident judge the lock like a credential. Without an origin, only its holder is known.
+// Trail returns the trail of the lock, so that an incident can judge the lock like a credential. If
+// the lock has no Origin, its holder is the only known maker.
 func (l *HolderLock) Trail() token.Trail {
 	makers := l.Origin.Unpack()
 	if makers == nil {
@@ -159,7 +160,8 @@ func (t HolderLocks) Tops(now token.Instant) iter.Seq[forest.Ref] {
 	}
 }
 
-// Covering returns the first locks in force on a token and its ancestors, given as their hashes.
+// Covering returns the locks in force on a token and its ancestors, whose hashes lineage yields. It
+// stops once it has found maxCoveringLocks.
 func (t *HolderLocks) Covering(lineage iter.Seq[token.Hash], now token.Instant) (found []*HolderLock) {
 	for h := range lineage {
 		found = append(found, slices.DeleteFunc(t.On(h), func(l *HolderLock) bool { return l.Expired(now) })...)
@@ -184,7 +186,8 @@ func (ts *Tokens) withHolderLocks(locks []Lock, r forest.Ref, now token.Instant)
 	return AppendHolderLocks(locks, ts.holderLocksOf(r, now))
 }
 
-// inheritedHolderLocks returns the locks of holders that cover a child of parent that is not stored.
+// inheritedHolderLocks returns the locks of holders that cover a token that is not stored, such as a
+// batch token. parent is the accessor of its parent.
 func (ts *Tokens) inheritedHolderLocks(parent token.Accessor, now token.Instant) []Lock {
 	if parent == "" || ordered.Len(ts.HolderLocks.ByToken) == 0 {
 		return nil
@@ -192,7 +195,8 @@ func (ts *Tokens) inheritedHolderLocks(parent token.Accessor, now token.Instant)
 	return ts.withHolderLocks(nil, ts.Forest.FindAccessor(parent), now)
 }
 
-// AppendHolderLocks appends the locks of holders in the form of those of administrators.
+// AppendHolderLocks converts the locks of holders to the type Lock, and appends those whose names
+// are not in locks yet.
 func AppendHolderLocks(locks []Lock, held []*HolderLock) []Lock {
 	for _, l := range held {
 		if shown := l.asLock(); !slices.ContainsFunc(locks, func(other Lock) bool { return other.Name == shown.Name }) {
@@ -287,8 +291,8 @@ func (t *HolderLocks) Memory() []MemoryCount {
 func (*HolderLocks) BelongsTo() Side { return Data }
 func (*HolderLocks) Scoped()         {}
 
-// Merge keeps the present locks of the restored tokens, as LockTable.Merge does. The locks of the
-// snapshot follow where a token has room for them.
+// Merge keeps the present locks of the restored tokens, as LockTable.Merge does. It then adds the
+// locks of the snapshot, as far as their tokens have room for them.
 func (t *HolderLocks) Merge(mg *RestoreMerge) {
 	ts, restored := &mg.Restored.Tokens, *t
 	*t = HolderLocks{}

@@ -10,10 +10,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// An ID has no path, so it does not tell its scope. The Apply of a Scoped command therefore resolves each
-// ID of its request here, and continues with the result. A feature that has its own kind of ID adds a
-// function whose name starts with "resolve", and which takes the ApplyContext. Inside of an InNamespace,
-// a resolver finds only the objects of that namespace.
+// An ID has no path, so it does not tell which namespace its object belongs to. The Apply of a
+// Scoped command therefore passes each ID of its request to a resolver of this file, and continues
+// with the result. A feature that has its own kind of ID adds a function whose name starts with
+// "resolve", and which takes the ApplyContext. Inside of an InNamespace, a resolver finds only the
+// objects of that namespace.
 //
 // test/arch refuses an ID that reaches a table in another way. A comment that starts with "scope:" gives the
 // reason for an exception, such as a new ID, which must be unique in the whole cluster.
@@ -26,8 +27,9 @@ func (*ApplyContext) ResolveToken(m *Machine, t Target) forest.Ref {
 	return 0
 }
 
-// ResolveEndedToken returns the name of a token that is not alive, for the tables that remember such tokens.
-// It is zero for a token of another namespace.
+// ResolveEndedToken resolves a target that is not alive, for the tables that remember ended tokens.
+// It returns t, or the zero Target if the request is confined to a namespace that is not known to
+// own the token.
 func (*ApplyContext) ResolveEndedToken(m *Machine, t Target) Target {
 	reach := m.Namespaces.Reach()
 	if reach == namespace.All {
@@ -43,8 +45,8 @@ func (*ApplyContext) ResolveEndedToken(m *Machine, t Target) Target {
 	return Target{}
 }
 
-// ResolveNamespace returns a copy of a namespace that is that of the request or lies below it, or else a
-// refusal and false. It never returns the root namespace.
+// ResolveNamespace returns a copy of the namespace id, if that is the namespace of the request or
+// lies below it. Otherwise it returns a refusal and false. It never returns the root namespace.
 func (*ApplyContext) ResolveNamespace(m *Machine, id namespace.ID) (n namespace.Namespace, r Result, ok bool) {
 	if id == namespace.Root || !m.Namespaces.Table.Reaches(m.Namespaces.Acting(), id) {
 		return n, Refuse(NotFound, refusal.NamespaceNotFound), false
@@ -63,7 +65,8 @@ func (x *ApplyContext) ResolveOwnTokens(o *forest.Ownership, accessors ...token.
 	return o.Targets(accessors, x.At)
 }
 
-// ResolveBudget returns a token budget and the enclosing ones, nil if there is no such budget.
+// ResolveBudget returns a token budget and the enclosing ones, nil if there is no such budget. It
+// does not check the namespace; see OwnsBudget.
 func (*ApplyContext) ResolveBudget(m *Machine, id token.BudgetID) budget.Chain {
 	return m.Tokens.Budgets.Chain(id, 0)
 }
@@ -94,12 +97,13 @@ func (*ApplyContext) ResolveAuthAccessor(m *Machine, accessor string) error {
 	return m.Mounts.checkAuthAccessorIn(m.Namespaces.Acting(), accessor)
 }
 
-// Identities returns the store that resolves the IDs of entities, groups and aliases. One change names
-// many of them, and the store checks each at its turn.
+// Identities returns the store that resolves the IDs of entities, groups and aliases. One change
+// names many IDs, and the store checks each of them when it reaches it.
 func (*ApplyContext) Identities(m *Machine) *identity.Store { return m.Entities.Store }
 
-// ResolveIdentities returns a refusal if one of the IDs is that of an entity, a group or an alias of another
-// namespace. This also holds for the root namespace, because no group or merge may span two.
+// ResolveIdentities returns a refusal if one of the IDs belongs to an entity, a group or an alias of
+// another namespace. It also refuses that in the root namespace, because no group or merge may span
+// two namespaces.
 func (*ApplyContext) ResolveIdentities(m *Machine, ids ...identity.ID) error {
 	if m.Namespaces.Table.Len() == 0 {
 		return nil
@@ -112,8 +116,9 @@ func (*ApplyContext) ResolveIdentities(m *Machine, ids ...identity.ID) error {
 	return nil
 }
 
-// ResolveOwner returns the ID by which tokens name their owner, and the entity that has this ID itself or
-// through a merge. Tokens can have an ID that no stored entity has.
+// ResolveOwner returns id, by which tokens name their owner, and the entity that has this ID itself
+// or through a merge. stored is false if there is no such entity, although tokens may still have the
+// ID.
 func (x *ApplyContext) ResolveOwner(m *Machine, id identity.ID) (_ identity.ID, e identity.Entity, stored bool) {
 	e, stored = x.Identities(m).OfToken(id.String())
 	return id, e, stored

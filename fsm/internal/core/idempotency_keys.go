@@ -42,7 +42,7 @@ type Once struct {
 	command Command // the decoded Inner and Body
 }
 
-// NewOnce wraps c, which must have a caller.
+// NewOnce wraps c with the idempotency key k. c must have a caller.
 func NewOnce(k idempotency.Key, request idempotency.Digest, memo []byte, c Command) (*Once, error) {
 	o := &Once{Key: k, Request: request, Memo: memo}
 	return o, Enclose(o, &o.Inner, &o.Body, c)
@@ -65,7 +65,8 @@ func (c *Once) AfterDecode(decode InnerDecoder) (err error) {
 	return nil
 }
 
-// Growth classifies the record of the key. The inner command passes the budget on its own.
+// Growth classifies only the record of the idempotency key. The inner command is checked against the
+// memory budget separately.
 func (c *Once) Growth(m *Machine) Growth {
 	caller := CallerOf(c.command).Token
 	ref := m.Tokens.FindLive(Target{Token: caller})
@@ -113,7 +114,7 @@ func (c *Once) Apply(m *Machine, _ *ApplyContext) Result {
 }
 
 // applyAndRemember applies the inner command and remembers its result. rec is the caller, which is
-// alive. Stale and unavailable results are not remembered, because nothing was applied.
+// alive. Stale and retryable results are not remembered, because nothing was applied.
 func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) Result {
 	x := ApplyContext{Index: m.Meta.Index, At: m.Meta.At}
 	charged, refused := m.authorizeCaller(c.command, &x)
@@ -194,9 +195,9 @@ func (d *Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.I
 // AnswerUsage returns the number of remembered answers and their approximate size in memory.
 func (d *Deduplication) AnswerUsage() (n, bytes int) { return d.Answers.Len(), d.Answers.Bytes() }
 
-// findAnswer returns the record of a key if the caller may receive it at now. A dead caller may
-// not, unless its own request ended it. Even then, a later revocation of the caller, an ancestor or
-// its path, or its deadline, makes the record inaccessible.
+// findAnswer returns the record of a key if the caller may receive it at now. A dead caller may not,
+// unless its own request has ended it. Even a used-up caller loses the record at its deadline, or
+// when it, an ancestor or its path is revoked later.
 func (d *Deduplication) findAnswer(caller token.Hash, k idempotency.Key, now token.Instant) *idempotency.Record {
 	r := d.Answers.Find(caller, k, now)
 	if r == nil {

@@ -16,8 +16,8 @@ const (
 )
 
 // DropUsedUp drops the answers of the used-up tokens that a bounded filter selects. If there are too
-// many to evaluate it, it drops those of all used-up tokens, so that none escapes. That repeats no
-// effect, because these tokens can make no new request.
+// many answers to evaluate the filter, it drops the answers of all used-up tokens, so that no match
+// escapes. No write is repeated because of that, since these tokens can make no new request.
 func (d *Deduplication) DropUsedUp(f *filter.Filter) {
 	if !d.meta.Supports(ProofVersion) {
 		return
@@ -28,7 +28,8 @@ func (d *Deduplication) DropUsedUp(f *filter.Filter) {
 	}
 	var selected []token.Hash
 	for _, u := range d.Answers.UsedUpFrom("") {
-		// A token that was used up before the upgrade has left no record that could clear it.
+		// A token that was used up before ProofVersion has left no record to test, so it counts as a
+		// match.
 		if u.Token == nil || d.tokens.Detach(u.Token, u.Parent, d.meta.At).Matches(f) {
 			selected = append(selected, u.Hash)
 		}
@@ -39,8 +40,9 @@ func (d *Deduplication) DropUsedUp(f *filter.Filter) {
 }
 
 // OwnUsedUp returns the used-up tokens of a holder that still have answers and that a bounded filter
-// selects, only in the tree of below if that is not empty. It visits one page, which starts at from.
-// next is the argument for the following call, "" after the last page.
+// selects. If below is not empty, it returns only those in the tree of that token. It visits one
+// page, which starts at from. next is the value of from for the following call, "" after the last
+// page.
 func (d *Deduplication) OwnUsedUp(
 	own OwnTrees, below token.Accessor, f *filter.Filter, from string, now token.Instant,
 ) (selected []token.Accessor, next string) {

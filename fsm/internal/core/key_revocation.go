@@ -7,13 +7,14 @@ import (
 
 // RevokeKey revokes the token that a key stands for; Result.Count is then 1. An unknown key is no error.
 //
-// For a key that a rotation has replaced, it only ends the overlap. There is one exception: the token
-// has rotated itself since, and another caller revokes the old key. A thief of the old key may then hold
-// the present one, so the token is revoked.
+// For a key that a rotation has replaced, the command only ends the overlap, with one exception. If
+// the token has rotated itself since, and another caller revokes the old key, the token is revoked.
+// A thief of the old key may have made that rotation, and then holds the present key.
 type RevokeKey struct {
 	Caller Caller     `cbor:"1,keyasint,omitzero"`
 	Key    token.Hash `cbor:"2,keyasint"`
-	// Leaked marks the report of a stranger, which has an effect only if AcceptsLeakReport holds.
+	// Leaked marks a leak report, which anyone who has found the key may send. It has an effect only
+	// if AcceptsLeakReport holds.
 	Leaked bool `cbor:"3,keyasint,omitempty"`
 	// Lineage is as in Target.
 	Lineage token.Lineage `cbor:"4,keyasint,omitzero"`
@@ -71,8 +72,9 @@ func (r *Rotation) OutlivesKey(caller token.Hash) bool {
 	return r != nil && (!r.BySelf || caller == r.Token)
 }
 
-// AcceptsLeakReport reports whether the token h is alive, and anyone may revoke it with its key.
-// A copy of a bound key gives no access, so it must not give the power to cause an outage.
+// AcceptsLeakReport reports whether the token h is alive, and anyone may revoke it with its key. A
+// bound token is exempt: a copy of its key gives no access, so the copy must not give the power to
+// cause an outage either.
 func (m *Machine) AcceptsLeakReport(h token.Hash, now token.Instant) bool {
 	rec, alive := m.Lookup(h, now)
 	ro, _ := m.Rules.Role(rec.Role)

@@ -29,8 +29,9 @@ const (
 	CauseKey    = "key"
 )
 
-// AddKeyChange adds an event that changes the end of a key. A renewal follows it, because the caches
-// of clients, those of earlier releases included, drop their decisions about a renewed token.
+// AddKeyChange adds the event of a change that makes a key end earlier. It then adds a renewal
+// event, because the caches of clients, also those of earlier releases, drop their decisions about a
+// renewed token.
 func (es *entryEvents) AddKeyChange(typ EventType, cause string, t forest.Token) {
 	es.AddToken(typ, cause, t)
 	es.AddToken(EventTokenRenewed, CauseKey, t)
@@ -63,8 +64,9 @@ func (md *Metadata) checkKeyFields(ro *role.Role) (r Result, ok bool) {
 	return r, true
 }
 
-// withholdIssuer takes the entity that a customer's key has inherited from its creator. The key still
-// counts for that entity. asked is the entity in the command, which then is that of an alias.
+// withholdIssuer removes from a customer's key the entity that the key has inherited from its
+// creator. The key still counts for that entity. asked is the entity that the command names. If it
+// is not empty, it comes from an alias, and the key keeps it.
 func (m *Machine) withholdIssuer(rec *token.Record, asked string) {
 	if rec.Role == "" || asked != "" || rec.Login.Entity == "" {
 		return

@@ -24,11 +24,12 @@ type LastRestore struct {
 	Snapshot token.Instant `cbor:"3,keyasint"`
 	// Cluster is the ID of the cluster that the snapshot came from.
 	Cluster string `cbor:"4,keyasint"`
-	// Undo is empty after the restore of a snapshot. For a moment, it has the word "undo" and the names of
-	// RewindConfig, with spaces between them. Since RecoveryVersion.
+	// Undo is empty after the restore of a snapshot. After a restore to a moment, it has the word
+	// "undo" and the names in RewindConfig.Undo, with spaces between them. Since RecoveryVersion.
 	Undo string `cbor:"5,keyasint,omitempty"`
-	// Rehearsal reports that another cluster may still use what the restored state names in other systems.
-	// This cluster therefore ends and rotates none of that. Since RehearsalVersion.
+	// Rehearsal reports that another cluster may still use the resources in other systems that the
+	// restored state names. This cluster therefore ends and rotates none of them. Since
+	// RehearsalVersion.
 	Rehearsal bool `cbor:"6,keyasint,omitempty"`
 	// TimeEpoch counts the promotions that have replaced the cluster time of this site. Within one epoch, cluster
 	// time never goes back. Since TimeEpochVersion.

@@ -6,13 +6,13 @@ import (
 )
 
 // ProofVersion is the cluster version from which a token stores what its login has proved
-// (token.Proof), and from which a claim may have the fields GroupSource and LoginCustom. VerifyMFA
-// then tells which passcodes have counted, and the write of an MFA enforcement outdates the
-// decisions about the tokens of entities.
+// (token.Proof), and from which the Claim of a login may have the fields GroupSource and
+// LoginCustom. From then on, VerifyMFA also tells which passcodes have counted, and the write of an
+// MFA enforcement makes the authorisations of tokens with an entity stale.
 const ProofVersion = 7
 
-// assignProof gives a token the proof that follows from its caller. Its entity and its limits must
-// be complete.
+// assignProof gives a new token the proof that follows from its creator, the caller. The entity and
+// the limits of the new token must be complete.
 func (ts *Tokens) assignProof(rec *token.Record, x *ApplyContext) {
 	if !ts.Meta.Supports(ProofVersion) || !mayHaveProof(rec) {
 		return
@@ -28,8 +28,8 @@ func mayHaveProof(rec *token.Record) bool {
 	return rec.Login.Entity != "" || rec.Login.Creators != "" || rec.Limits != ""
 }
 
-// inheritBatchProof completes the record of a batch child, which leaves its proof to its parent in
-// order to stay short. It also sets the hash of the parent, for Tokens.Root.
+// inheritBatchProof copies the proof of the parent into the record of a batch child, which omits the
+// proof in order to stay short. It also sets the hash of the parent, for Tokens.Root.
 func (ts *Tokens) inheritBatchProof(rec *token.Record, parent token.Accessor) {
 	if parent == "" || rec.Login.Proof != "" || !mayHaveProof(rec) {
 		return
@@ -44,8 +44,8 @@ func (ts *Tokens) inheritBatchProof(rec *token.Record, parent token.Accessor) {
 // maxRootSteps bounds the walk of Tokens.Root, because a holder chooses the depth of its tree.
 const maxRootSteps = 256
 
-// Root returns the top of the tree of a token, zero if the token is unknown or too deep. A token
-// without a proof finds its login there.
+// Root returns the top of the tree of a token, zero if the token is unknown or too deep. For a token
+// without a proof, that top tells which login it comes from.
 func (ts *Tokens) Root(h token.Hash) forest.TokenCopy {
 	if ref := ts.FindRoot(h); ref != 0 {
 		return ts.Forest.Token(ref).Copy()

@@ -13,8 +13,8 @@ type ClusterIdentity struct {
 	Salt        token.Salt
 }
 
-// Machine is the replicated state. Registry.NewMachine makes an empty one; only Apply changes that of a
-// replica. A Machine is not safe for concurrent use: its owner holds the lock.
+// Machine is the replicated state. Registry.NewMachine makes an empty one. In a replica, only Apply
+// changes it. A Machine is not safe for concurrent use: its owner holds the lock.
 //
 // The areas of the core are fields, and AreaOf finds those of the features. The areas point to each
 // other, so a Machine must not be copied.
@@ -41,7 +41,8 @@ type Machine struct {
 	calendar     calendarArea
 
 	decodeBuffer decodeBuffer
-	// Observer is called instead of ApplyCommand for each new command. It is nil in a replica.
+	// Observer is called instead of ApplyCommand for each new command. A Rewind sets it to follow
+	// the replay of a log. It is nil in a replica.
 	Observer func(Command) Result
 }
 

@@ -20,10 +20,11 @@ const (
 
 // Parts of the budget, as divisors.
 const (
-	// reserveShare is the step between the reserves beyond a full budget; see growth.
+	// reserveShare gives the size of one step of the reserve beyond a full budget; see Growth.
 	reserveShare = 16
 	// evictingShare bounds each table that forgets old entries instead of refusing new ones.
-	// Together with the reserve for keys, these tables fit into the rescue reserve with room to spare.
+	// Together with the reserve for idempotency keys, these tables fit into the reserve of
+	// rescueGrowth with room to spare.
 	evictingShare = 16
 )
 
@@ -35,15 +36,17 @@ type MemoryBudget struct {
 	Node      string `cbor:"2,keyasint,omitempty"`
 	// Configured is the budget that an operator has set, 0 if there is none.
 	Configured int64 `cbor:"3,keyasint,omitempty"`
-	// ReserveStart is the lowest usage that growth has met since the budget became full, and 0
-	// before. The reserves start here, so a state that is far above its budget has them, too.
+	// ReserveStart is the lowest usage that a growing command has found since the budget became
+	// full, and 0 while the budget is not full. The reserves are counted from this usage, so a state
+	// that is far above its budget has them, too.
 	ReserveStart int64 `cbor:"4,keyasint,omitempty"`
 }
 
 // Limit returns the budget in force, 0 if there is none.
 func (b MemoryBudget) Limit() int64 { return cmp.Or(b.Configured, b.Automatic) }
 
-// EvictingLimit returns the bytes of a table that evicts, 0 if there is no budget.
+// EvictingLimit returns the size in bytes above which a table forgets its old entries, 0 if there is
+// no budget; see evictingShare.
 func (b MemoryBudget) EvictingLimit() int { return int(min(b.Limit()/evictingShare, 1<<30)) }
 
 func validBudget(n int64) bool { return n == 0 || (MinMemoryBudget <= n && n <= MaxMemoryBudget) }
@@ -125,7 +128,7 @@ func (c *PutMemoryBudget) Apply(m *Machine, _ *ApplyContext) Result {
 	return m.setBudget(MemoryBudget{Automatic: m.Budget.Automatic, Node: m.Budget.Node, Configured: c.Bytes})
 }
 
-// setBudget replaces the budget. A state that is above the new one stays whole.
+// setBudget replaces the budget. It removes nothing from a state that is above the new budget.
 func (m *Machine) setBudget(b MemoryBudget) Result {
 	if !validBudget(b.Automatic) || !validBudget(b.Configured) {
 		return Refuse(Invalid, refusal.InvalidBudget)

@@ -5,8 +5,9 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// Growth classifies what a command adds to the state, and so how long a full budget admits it. Each
-// class above OrdinaryGrowth has one more step of reserve, which the classes below cannot use up.
+// Growth classifies what a command adds to the state, and thereby how far beyond a full budget the
+// command is admitted. Each class above OrdinaryGrowth has one more step of reserve, which the
+// classes below cannot use up.
 type Growth uint8
 
 const (
@@ -19,7 +20,8 @@ const (
 	// RevocationGrowth remembers the idempotency key of a revocation.
 	RevocationGrowth Growth = 3
 	// UpkeepGrowth enlarges an existing object, so that policies and signing keys can still be
-	// changed. It also admits users that may revoke tokens, which are often programs.
+	// changed. It is also the class of holders that may revoke tokens, which are often programs; see
+	// GrowthOfHolder.
 	UpkeepGrowth Growth = 4
 	// rescueGrowth lets an administrator make room.
 	rescueGrowth Growth = 5
@@ -36,8 +38,9 @@ func replacing(before, after int) Growth {
 	return OrdinaryGrowth
 }
 
-// growthInCluster classifies a command for the budget of the cluster. The reserves above those of idempotency keys
-// are for the root namespace alone, because any team could write the policies that lead to them.
+// growthInCluster classifies a command for the memory budget of the cluster. Only the root namespace
+// gets the reserves above RevocationGrowth, because any team could write itself the policies that
+// lead to these reserves.
 func (m *Machine) growthInCluster(g Grower) Growth {
 	growth := g.Growth(m)
 	if growth <= RevocationGrowth || !m.Namespaces.limited {
@@ -49,8 +52,8 @@ func (m *Machine) growthInCluster(g Grower) Growth {
 	return OrdinaryGrowth
 }
 
-// GrowthOfHolder returns the reserve that the policies of a token in the namespace of the request give it for
-// making room.
+// GrowthOfHolder returns the class of reserve that a token may use to make room, which follows from
+// its policies. The token belongs to the namespace of the request, and anyPolicy tests its policies.
 func (m *Machine) GrowthOfHolder(anyPolicy func(match func(name string) bool) bool) Growth {
 	if home := m.Namespaces.Acting(); home != namespace.Root {
 		anyPolicy = policyKeys(home, anyPolicy)

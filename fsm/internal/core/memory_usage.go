@@ -25,8 +25,8 @@ func (m *Machine) MemoryUsed() (n int64) {
 	return n
 }
 
-// MemoryFull reports whether the memory budget refuses growth. Commands that add many objects ask
-// between them.
+// MemoryFull reports whether the memory budget refuses growth. A command that adds many objects
+// calls it between the objects.
 func (m *Machine) MemoryFull() bool {
 	return m.Budget.Limit() > 0 && m.MemoryUsed() >= m.Budget.Limit()
 }

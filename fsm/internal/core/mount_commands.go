@@ -54,8 +54,8 @@ func (c *EnableMount) Check(m *Machine) Result {
 	return Result{}
 }
 
-// admitNewMount returns a refusal if another mount has the UUID or the accessor of a new one, or if the namespace
-// of the request has no room for it.
+// admitNewMount returns a refusal if another mount has the UUID or the accessor of the added mount,
+// or if the namespace of the request has no room for another mount.
 func (m *Machine) admitNewMount(added *mount.Mount) Result {
 	if _, disabled := ordered.Get(m.Mounts.Disabled, added.UUID); disabled {
 		return Refuse(Invalid, refusal.DuplicateDisabledMountID)
@@ -122,8 +122,9 @@ func (c *TuneMount) Apply(m *Machine, x *ApplyContext) Result {
 }
 
 // DisableMount removes a mount. In the same step it revokes the tokens that were issued below its
-// path, with their descendants, the leases and the tied certificates. It deletes the storage, secrets,
-// failed logins and the certificates that are not revoked. A missing mount is no error.
+// path with their descendants, and the mount's leases and tied certificates. It deletes the mount's
+// storage, secrets and failed logins, and the certificates that are not revoked. A missing mount is
+// no error.
 type DisableMount struct {
 	Caller Caller `cbor:"1,keyasint"`
 	Path   string `cbor:"2,keyasint"`

@@ -21,8 +21,8 @@ const SecretsMountType = "kv"
 // MountTable holds the mounts with their storage.
 type MountTable struct {
 	Enabled ordered.Tree[mount.Mount]
-	// Disabled are the disabled mounts with unrevoked leases or running calls, by UUID. Their storage is
-	// kept, because both need it.
+	// Disabled are the disabled mounts with unrevoked leases or running calls, by UUID. Their
+	// storage is kept, because the revocations and the calls need it.
 	Disabled ordered.Tree[mount.Mount]
 	Stores   ordered.Tree[storage.Store] // by the UUID of the mount, without empty ones
 	// listingSums caches the digests of listings that transactions have relied on, by the UUID of
@@ -335,7 +335,7 @@ func (f FrozenMounts) Compare(c *RestoreComparison) {
 		if enabled[mt.UUID] {
 			restoredStore, presentStore := ordered.At(f.stores, mt.UUID), ordered.At(present.stores, mt.UUID)
 			restoredStore.Differences(presentStore, func(key string, inRestored, inPresent bool) {
-				if LayoutOf(c.Layouts, &mt).Find(key).Class != storage.Retired { // no operator manages those
+				if LayoutOf(c.Layouts, &mt).Find(key).Class != storage.Retired { // no operator manages retired entries
 					c.Changes.addEntry(&mt, key, EffectOf(inRestored, inPresent))
 				}
 			})

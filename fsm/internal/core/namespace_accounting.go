@@ -10,7 +10,7 @@ import (
 
 // Accountable is implemented by the areas in which a namespace can store something.
 type Accountable interface {
-	// Account names each table of the area in a call of Follow or Accounting.Hear.
+	// Account registers each table of the area, by a call of Follow or Accounting.Hear.
 	Account(a *Accounting)
 }
 
@@ -22,8 +22,9 @@ type Reporter interface {
 	ReportTo(*namespace.Ledger)
 }
 
-// Accounting derives the usage of the namespaces from the state. No command takes part in it: a persistent
-// table is compared with its version at the last settlement, and a mutable one is a Reporter.
+// Accounting derives the usage of the namespaces from the state, so no command has to count. A
+// persistent (copy-on-write) table is compared with its version at the last call of settle. A
+// mutable table is a Reporter.
 type Accounting struct {
 	ledger    namespace.Ledger
 	mounts    mountIndex
@@ -64,11 +65,11 @@ func (m *Machine) RecountUsage() {
 	m.Namespaces.accounting = a
 }
 
-// Hear adds a mutable table.
+// Hear adds a mutable table to the accounting.
 func (a *Accounting) Hear(r Reporter) { a.reporters = append(a.reporters, r) }
 
-// Follow adds a persistent table. charge returns the namespace and the bytes of an entry, given its weight
-// in the table.
+// Follow adds a persistent table to the accounting. charge returns the namespace for which an entry
+// counts and the bytes that it counts, given its weight in the table.
 func Follow[V any](
 	a *Accounting, table func() ordered.Tree[V], charge func(key string, v V, weight int) (namespace.ID, int),
 ) {
@@ -76,7 +77,7 @@ func Follow[V any](
 		home  namespace.ID
 		bytes int64
 	}
-	charged := map[string]entry{} // the mount or token that tells the namespace may go first
+	charged := map[string]entry{} // an entry may outlast the mount or token that tells its namespace
 	watch(a, table, func(key string, v V, weight, sign int) {
 		if sign < 0 {
 			a.ledger.Add(charged[key].home, namespace.Usage{Memory: -charged[key].bytes})
@@ -88,12 +89,14 @@ func Follow[V any](
 	})
 }
 
-// FollowNames is Follow for a table of keys whose weights are bytes.
+// FollowNames is Follow for a table that is indexed by the keys of names, which contain their
+// namespace. The weights of the table are bytes.
 func FollowNames[V any](a *Accounting, table func() ordered.Tree[V]) {
 	watch(a, table, func(key string, _ V, weight, sign int) { a.ledger.AddMemory(key, sign*weight) })
 }
 
-// FollowMounts is Follow for a table by the UUIDs of mounts whose weights are bytes.
+// FollowMounts is Follow for a table that is indexed by the UUIDs of mounts. The weights of the
+// table are bytes.
 func FollowMounts[V any](a *Accounting, table func() ordered.Tree[V]) {
 	Follow(a, table, func(uuid string, _ V, weight int) (namespace.ID, int) { return a.mounts.homeOf(uuid), weight })
 }
@@ -139,8 +142,8 @@ func (a *Accounting) catchUp() {
 	}
 }
 
-// check compares the ledger with a new count. Between two entries the ledger is settled, but not amid the steps
-// of a restore.
+// check compares the ledger with a new count. It skips the comparison if the ledger is behind a
+// table, which happens amid the steps of a restore, but not between two entries.
 func (a *Accounting) check() error {
 	if a.ledger.Len() > 0 && a.mounts.isBehind(&a.machine.Mounts) {
 		return nil
@@ -156,7 +159,8 @@ func (a *Accounting) check() error {
 // mountIndex knows the IDs of the mounts, and counts the mounts into a ledger.
 type mountIndex struct {
 	enabled, disabled ordered.Tree[mount.Mount] // the versions that it describes
-	// The maps hold counts, because a comparison may meet the new path of a mount before the old one.
+	// The maps hold counts, because the comparison of two versions may find the new path of a moved
+	// mount before it finds the removal of the old one.
 	uuids     map[string]mountHome
 	accessors map[string]int // of the enabled mounts
 }
@@ -225,7 +229,7 @@ func (t *HolderLocks) Account(a *Accounting) {
 	})
 }
 
-// Account leaves the mounts themselves to the mountIndex.
+// Account registers only the storage, because the mountIndex counts the mounts themselves.
 func (t *MountTable) Account(a *Accounting) { FollowMounts(a, at(&t.Stores)) }
 
 func (ns *Namespaces) Account(a *Accounting) {
@@ -247,7 +251,8 @@ func (m *Machine) HomeOfMount(uuid string) namespace.ID {
 	if index := &m.Namespaces.accounting.mounts; !index.isBehind(&m.Mounts) {
 		return index.homeOf(uuid)
 	}
-	// Only Apply may update the index, because readers share their lock.
+	// The index is behind, so the tables are searched. Only Apply may update the index, because
+	// readers share their lock.
 	mt, disabled := ordered.Get(m.Mounts.Disabled, uuid)
 	if !disabled {
 		mt = m.Mounts.MountByUUIDIn(namespace.All, uuid)

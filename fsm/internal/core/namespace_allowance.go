@@ -12,7 +12,7 @@ type AllowNamespace struct {
 	Caller    Caller              `cbor:"1,keyasint"`
 	ID        namespace.ID        `cbor:"2,keyasint"`
 	Allowance namespace.Allowance `cbor:"3,keyasint,omitzero"`
-	// Replaces is the allowance that the proposer has read, and may have kept in part.
+	// Replaces is the allowance that the proposer has read. Allowance may keep parts of it.
 	Replaces namespace.Allowance `cbor:"4,keyasint,omitzero"`
 }
 

@@ -14,7 +14,7 @@ import (
 // EventNamespaceChanged reports that a namespace was written, locked, unlocked or deleted.
 const EventNamespaceChanged EventType = "namespace.changed"
 
-// PutNamespace stores a row, and adds its event.
+// PutNamespace stores the row of a namespace, and adds an EventNamespaceChanged.
 func (m *Machine) PutNamespace(n namespace.Namespace, cause string) Result {
 	m.Namespaces.Table = m.Namespaces.Table.Put(n)
 	m.Meta.Events.Add(Event{
@@ -42,7 +42,8 @@ func (*CreateNamespace) Needs() Requirement         { return needsNamespaces }
 func (*CreateNamespace) Growth(*Machine) Growth     { return OrdinaryGrowth }
 func (c *CreateNamespace) Sender() Caller           { return c.Caller }
 
-// Conflicts reports that the name exists by now, which makes the request an update.
+// Conflicts reports that a child with the name exists by now. The request must then be evaluated
+// again, as an update.
 func (c *CreateNamespace) Conflicts(m *Machine) bool {
 	return m.Namespaces.Table.Child(m.Namespaces.Acting(), c.Name) != nil
 }
@@ -54,7 +55,7 @@ func (c *CreateNamespace) hasBuiltIns() bool {
 	return c.Default.Name == policy.Default && storeComplete
 }
 
-// Apply adds the row with its policy and its mount.
+// Apply adds the namespace with its default policy and its token store.
 //
 // scope: the IDs are new.
 func (c *CreateNamespace) Apply(m *Machine, _ *ApplyContext) Result {
@@ -152,8 +153,9 @@ func (c *DescribeNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	return m.PutNamespace(n, CauseWritten)
 }
 
-// LockNamespace refuses all requests to a namespace and below it, and all tokens of those namespaces. It
-// replaces a lock that a token of a deeper namespace has set, whose key then opens nothing.
+// LockNamespace locks a namespace. The lock refuses all requests to that namespace and to those
+// below it, and all their tokens. It replaces a lock that a token of a deeper namespace has set, and
+// the key of the replaced lock no longer works.
 type LockNamespace struct {
 	Caller Caller              `cbor:"1,keyasint"`
 	ID     namespace.ID        `cbor:"2,keyasint"`
@@ -188,7 +190,8 @@ type UnlockNamespace struct {
 	ID     namespace.ID `cbor:"2,keyasint"`
 	// Key is zero if the caller may unlock without the key.
 	Key namespace.KeyDigest `cbor:"3,keyasint,omitzero"`
-	// Depth is that of the caller's namespace. A lock from further up needs its key.
+	// Depth is the depth of the caller's namespace. A lock that a token of a higher namespace has
+	// set opens only with its key.
 	Depth uint8 `cbor:"4,keyasint,omitempty"`
 }
 
@@ -220,12 +223,14 @@ func (c *UnlockNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	return m.PutNamespace(n, "unlocked")
 }
 
-// DeleteNamespace ends a namespace without children, and revokes its tokens, leases and tied certificates
-// as one prefix. Later entries remove its content; see Namespaces.Reclaim. A missing one is no error.
+// DeleteNamespace deletes a namespace that has no children. One revocation by prefix ends its
+// tokens, leases and tied certificates. Later entries remove its content; see Namespaces.Reclaim. A
+// missing namespace is no error.
 type DeleteNamespace struct {
 	Caller Caller       `cbor:"1,keyasint"`
 	ID     namespace.ID `cbor:"2,keyasint"`
-	// Depth is that of the caller's namespace. A lock from further up prevents the deletion.
+	// Depth is the depth of the caller's namespace. A lock that a token of a higher namespace has
+	// set prevents the deletion.
 	Depth uint8 `cbor:"3,keyasint,omitempty"`
 }
 
@@ -257,6 +262,6 @@ func (c *DeleteNamespace) GoingBack(m *Machine) Outcome {
 	if n := m.Namespaces.Table.Get(c.ID); n != nil {
 		target = "namespace " + n.Path
 	}
-	again := &DeleteNamespace{Caller: c.Caller, ID: c.ID} // a lock of the past does not stop it
+	again := &DeleteNamespace{Caller: c.Caller, ID: c.ID} // without Depth, so no lock in the past stops it
 	return DeletionHolds(again, target, func(m *Machine) bool { return m.Namespaces.Table.Get(c.ID) != nil })
 }

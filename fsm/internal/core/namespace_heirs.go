@@ -7,9 +7,10 @@ import (
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
-// Heir names the parent of a namespace that is gone but has left something, such as revoked certificates or
-// leases that cannot be revoked. That goes on counting for the parent, or a team could fill the cluster by deleting
-// one child after the other. The CBOR keys are on disk: never reuse one.
+// Heir names the parent of a deleted namespace that has left something behind, such as revoked
+// certificates or leases that cannot be revoked. These remains go on counting for the parent.
+// Otherwise a team could fill the cluster by deleting one child after the other. The CBOR keys are
+// on disk: never reuse one.
 type Heir struct {
 	Of     namespace.ID `cbor:"1,keyasint"`
 	Parent namespace.ID `cbor:"2,keyasint"`
@@ -18,7 +19,7 @@ type Heir struct {
 // RowHeir is the kind of the snapshot rows of heirs.
 const RowHeir RowKind = 237
 
-// heirSweepStep is the number of heirs that one log entry inspects. It adds at most one.
+// heirSweepStep is the number of heirs that one log entry inspects. An entry adds at most one heir.
 const heirSweepStep = 16
 
 // removeRow removes the row of a deleted namespace.
@@ -30,7 +31,8 @@ func (ns *Namespaces) removeRow(n *namespace.Namespace) {
 	}
 }
 
-// sweepHeirs forgets heirs to whom nothing is left. Each entry starts at another one, so no position is stored.
+// sweepHeirs forgets the heirs of namespaces that have no usage left. The log index decides at which
+// heir an entry starts, so no position is stored.
 func (ns *Namespaces) sweepHeirs() {
 	if ordered.Len(ns.heirs) == 0 {
 		return
@@ -48,7 +50,8 @@ func (ns *Namespaces) sweepHeirs() {
 	}
 }
 
-// payerOf returns the namespace for which the usage of another one also counts, and Root if there is none.
+// payerOf returns the namespace for which the usage of id also counts: its parent, or the parent
+// that its Heir names. It returns Root if there is none.
 func (ns *Namespaces) payerOf(id namespace.ID) namespace.ID {
 	if n := ns.Table.Row(id); n != nil {
 		return n.Parent

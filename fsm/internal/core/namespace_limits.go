@@ -8,8 +8,9 @@ import (
 // Usage returns what a namespace and all below it use, as of the last entry.
 func (ns *Namespaces) Usage(id namespace.ID) namespace.Usage { return ns.accounting.ledger.Usage(id) }
 
-// admitWithin asks admit for the namespace of the request and for each ancestor, until one refuses. Commands of the
-// root namespace pass, so that an undo or a restore does not depend on the limits.
+// admitWithin calls admit for the namespace of the request and for each ancestor below the root
+// namespace, until one call refuses. A command outside of an InNamespace always passes, so that an
+// undo or a restore does not depend on the limits.
 func (ns *Namespaces) admitWithin(
 	admit func(n *namespace.Namespace, l namespace.Limits, u namespace.Usage) *refusal.Refusal,
 ) (r Result, ok bool) {
@@ -58,7 +59,8 @@ func (ns *Namespaces) admitMount() (r Result, ok bool) {
 	})
 }
 
-// fits applies the rule of the memory budget, with its reserves, to one limit, which is 0 for none. g may be nil.
+// fits reports whether one limit of a namespace admits the growth g. It applies the rule of the
+// memory budget, with its reserves. limit is 0 if there is none, and g may be nil.
 func (ns *Namespaces) fits(g Grower, used, limit int64, reserveStart *int64) bool {
 	if limit == 0 || used < limit {
 		*reserveStart = 0
@@ -68,7 +70,7 @@ func (ns *Namespaces) fits(g Grower, used, limit int64, reserveStart *int64) boo
 	if g != nil {
 		growth = g.Growth(ns.machine)
 	}
-	// Each class needs a step of its own, also of a few tokens.
+	// Each class of growth needs a reserve of at least one unit, also under a limit of a few tokens.
 	b := MemoryBudget{Configured: max(limit, reserveShare), ReserveStart: *reserveStart}
 	admitted := b.admit(growth, used)
 	*reserveStart = b.ReserveStart
@@ -94,8 +96,8 @@ func (r *Result) FullNamespace() string {
 	return ""
 }
 
-// LimitNamespace replaces the limits of a child of the request's namespace. A namespace that is above the new
-// limits stays whole.
+// LimitNamespace replaces the limits of a child of the request's namespace. It removes nothing from
+// a namespace that is above the new limits.
 type LimitNamespace struct {
 	Caller Caller           `cbor:"1,keyasint"`
 	ID     namespace.ID     `cbor:"2,keyasint"`

@@ -9,14 +9,17 @@ import (
 )
 
 const (
-	// maxPolicyBytes bounds the policies of a namespace other than the root namespace. A token may have them all,
-	// and one request may expand and list them.
+	// maxPolicyBytes bounds the total size of the policies of a namespace other than the root
+	// namespace. One token may have all of them, and one request may expand their templates and list
+	// them.
 	maxPolicyBytes = 8 << 20
-	// selectorBytes is the longest value that takes the place of a selector.
+	// selectorBytes is the size of the longest value that replaces a selector ({{...}}) in a
+	// template.
 	selectorBytes = 4 << 10
 )
 
-// checkPolicyRoom refuses a policy that takes its namespace beyond maxPolicyBytes, or further beyond.
+// checkPolicyRoom refuses a policy if the policies of its namespace would exceed maxPolicyBytes with
+// it. It always admits a policy that is no larger than the one that it replaces.
 func (r *Rules) checkPolicyRoom(p *policy.Policy) Result {
 	home := namespace.Of(p.Name)
 	if home == namespace.Root {

@@ -9,12 +9,14 @@ import (
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
-// ResidentVersion is the cluster version from which each row of a Resident has its namespace. A restore by
-// release 0.8.0 could keep a row without it. Raising the version repairs such a state.
+// ResidentVersion is the cluster version from which the namespace of each row of a Resident must
+// exist. A restore by release 0.8.0 could keep a row without its namespace. Raising the cluster
+// version repairs such a state.
 const ResidentVersion = 10
 
-// Resident is implemented by the areas whose rows end with their namespace. A restore that keeps such a row keeps
-// the namespace too. Leases, revoked certificates and dead tokens may outlast theirs.
+// Resident is implemented by the areas whose rows end with their namespace. A restore that keeps
+// such a row keeps the namespace too. Leases, revoked certificates and dead tokens are no such rows,
+// because they may outlast their namespace.
 type Resident interface {
 	// VisitResidents calls visit with the kind and the key of each row outside of the root namespace.
 	VisitResidents(visit func(kind, key string))
@@ -63,7 +65,7 @@ func (m *Machine) missingNamespaces() (ids []namespace.ID) {
 	return slices.Compact(ids)
 }
 
-// checkResidents names a row whose namespace is unknown.
+// checkResidents returns an error for the first row whose namespace is unknown.
 func (m *Machine) checkResidents() (err error) {
 	if !m.Meta.Supports(ResidentVersion) {
 		return nil
@@ -76,7 +78,7 @@ func (m *Machine) checkResidents() (err error) {
 	return err
 }
 
-// repairResidents gives the rows of each unknown namespace a locked one.
+// repairResidents adds a locked namespace for each unknown namespace that has rows.
 func (m *Machine) repairResidents() {
 	for _, id := range m.missingNamespaces() {
 		if !m.Namespaces.Table.Used(id) {
@@ -85,9 +87,10 @@ func (m *Machine) repairResidents() {
 	}
 }
 
-// addLostNamespace adds an unknown namespace below the root namespace, and returns its path. Its former place and
-// lock are lost, so it gets a lock without a key, which only sudo in the root namespace opens. All that it stores
-// derives from the ID, because each replica adds it by itself.
+// addLostNamespace adds the unknown namespace id below the root namespace, and returns its path. The
+// former place and lock of the namespace are lost, so it gets a lock without a key, which only sudo
+// in the root namespace opens. All stored values derive from the ID, because each replica adds the
+// namespace by itself and must get the same state.
 func (m *Machine) addLostNamespace(id namespace.ID) string {
 	n := namespace.Namespace{
 		ID: id, Parent: namespace.Root, Lock: namespace.KeyDigest{1},

@@ -12,13 +12,14 @@ import (
 
 // Namespaced is implemented by the commands that a request may send outside of the root namespace.
 type Namespaced interface {
-	// Qualify replaces each name and path in the command by its key. It reports false if the command cannot
-	// act in the namespace. It changes nothing for the root namespace; see namespace.ID.Qualify.
+	// Qualify replaces each name and path in the command by its key, which includes the ID of the
+	// namespace. It reports false if the command cannot act in the namespace. It changes nothing for
+	// the root namespace; see namespace.ID.Qualify.
 	Qualify(id namespace.ID) bool
 }
 
-// Qualify calls that method of c and of the commands that it wraps. Only the root namespace may send a
-// command that lacks it.
+// Qualify calls Namespaced.Qualify on c and on the commands that c wraps, and reports whether all of
+// them may act in the namespace. Only the root namespace may send a command that is not Namespaced.
 func Qualify(c Command, id namespace.ID) bool {
 	for c != nil {
 		mayAct := id == namespace.Root
@@ -37,15 +38,17 @@ func Qualify(c Command, id namespace.ID) bool {
 	return true
 }
 
-// InNamespace is the command of a request outside of the root namespace. The wrapped command keeps its own
-// kind and bytes, with the names that the client has used. Decoding turns them into keys, so neither Apply
-// nor a restore can see a name without its namespace.
+// InNamespace wraps the command of a request outside of the root namespace. The wrapped command
+// keeps its own kind and bytes, with the names that the client has used. Decoding turns these names
+// into keys, so neither Apply nor a restore can see a name without its namespace.
 type InNamespace struct {
 	ID    namespace.ID `cbor:"1,keyasint"`
 	Inner Kind         `cbor:"2,keyasint"`
 	Body  []byte       `cbor:"3,keyasint"`
-	// Guardian is the namespace of the caller, if the request only takes access away. Such a request passes
-	// the locks below that namespace, and a Rewind repeats it for the lost tokens there.
+	// Guardian is the namespace of the caller, and is set only if the request does nothing but take
+	// access away. Such a request passes the locks below the Guardian; see
+	// namespace.Table.IsAboveLocks. A Rewind repeats it for the tokens in and below the Guardian
+	// that only the earlier state has.
 	Guardian namespace.ID `cbor:"4,keyasint,omitempty"`
 
 	command Command // the decoded Inner and Body
@@ -69,7 +72,8 @@ func (c *InNamespace) Wrapped() Command         { return c.command }
 
 var needsNamespaces = Since(NamespaceVersion, refusal.NamespacesUnsupported)
 
-// AppendFields leaves a wrapper to the library unless its body has been decoded, which proves that it is valid.
+// AppendFields encodes the wrapper only if its body has been decoded, which proves that the body is
+// valid. The CBOR library encodes any other wrapper, and one with a Guardian.
 func (c *InNamespace) AppendFields(b []byte) ([]byte, bool) {
 	if c.command == nil || c.Guardian != "" {
 		return nil, false
@@ -107,8 +111,9 @@ func (c *InNamespace) AfterDecode(decode InnerDecoder) (err error) {
 	return nil
 }
 
-// Apply is stale if the namespace is locked or deleted, so the proposer refuses the request as it does
-// any later one. Only a Guardian and the command that opens a namespace's own lock pass that.
+// Apply returns a stale result if the namespace is locked or deleted. The proposer then evaluates
+// the request again, and refuses it like any later request. Only two commands pass a lock: one whose
+// Guardian is above the lock, and the UnlockNamespace that opens the namespace's own lock.
 //
 // scope: the ID is that of the scope itself.
 func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
@@ -127,14 +132,15 @@ func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	return m.ApplyIn(c.ID, c.command)
 }
 
-// ApplyIn applies a command whose names are keys, as that of a request to a namespace. "" is the root namespace.
+// ApplyIn applies c as the command of a request to the namespace id. The names in c must already be
+// keys. The id "" stands for the root namespace.
 func (m *Machine) ApplyIn(id namespace.ID, c Command) Result {
 	m.Namespaces.acting = id
 	defer func() { m.Namespaces.acting = "" }()
 	return m.ApplyCommand(c)
 }
 
-// RepeatIn is ApplyIn for a way back. It checks neither a caller nor a limit.
+// RepeatIn is ApplyIn for a restore that repeats a command. It checks neither a caller nor a limit.
 func (m *Machine) RepeatIn(id namespace.ID, c Command) {
 	m.Namespaces.acting = id
 	defer func() { m.Namespaces.acting = "" }()
@@ -149,7 +155,8 @@ func ReachOf(c Command) namespace.ID {
 	return namespace.All
 }
 
-// GuardianOf returns the namespace in and below which the sender of c may end tokens, whatever it has addressed.
+// GuardianOf returns the namespace in and below which the sender of c may end tokens. That may be a
+// higher namespace than the one that the request has addressed; see InNamespace.Guardian.
 func GuardianOf(c Command) namespace.ID {
 	if in := confinementOf(c); in != nil {
 		return cmp.Or(in.Guardian, in.ID)

@@ -6,7 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
-// These commands of the core are Namespaced. The first ones have no names.
+// These commands of the core are Namespaced. Those of the first group contain no names to qualify.
 
 func (*Once) Qualify(namespace.ID) bool                 { return true }
 func (*ByBatch) Qualify(namespace.ID) bool              { return true }
@@ -43,7 +43,8 @@ func (c *PutRole) Qualify(id namespace.ID) bool {
 }
 
 // Qualify changes nothing, because the proposer has already made the source path a key. It verifies
-// that path, and that only the root namespace issues API keys and the tokens of customers.
+// that this path belongs to the namespace, and that only the root namespace issues API keys and the
+// tokens of customers.
 func (c *CreateToken) Qualify(id namespace.ID) bool {
 	needsRoot := c.Customer != 0 || c.Token.Hint != ""
 	return id.Owns(c.Token.Path) && (id == namespace.Root || !needsRoot)

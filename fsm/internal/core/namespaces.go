@@ -14,14 +14,15 @@ import (
 // NamespaceVersion is the cluster version from which there are namespaces.
 const NamespaceVersion = 9
 
-// Namespaces holds the tree of namespaces. Their content is in the other areas, under keys; see package
-// namespace.
+// Namespaces holds the tree of namespaces. Their content is in the other areas, under keys that
+// include the ID of the namespace; see package namespace.
 type Namespaces struct {
 	Table namespace.Table
 	heirs ordered.Tree[Heir] // by Heir.Of
 	// acting is the namespace of the InNamespace that is being applied, and "" outside of one.
 	acting namespace.ID
-	// limited is true inside an InNamespace. The steps of an undo also act in a namespace, but regardless of its limits.
+	// limited reports that the limits of the acting namespace apply, which they do inside an
+	// InNamespace. The steps of an undo also act in a namespace, but regardless of its limits.
 	limited bool
 	// growing is the innermost command inside an InNamespace that is a Grower, or nil.
 	growing    Grower
@@ -39,8 +40,9 @@ func (ns *Namespaces) Acting() namespace.ID {
 	return ns.acting
 }
 
-// Reach returns the namespace whose tokens, mounts and leases the command may name. A command without a
-// wrapper comes from the root namespace, the leader or a restore, and reaches all of them.
+// Reach returns the namespace whose tokens, mounts and leases the command may name. A command
+// outside of an InNamespace comes from the root namespace, the leader or a restore, and reaches all
+// namespaces.
 func (ns *Namespaces) Reach() namespace.ID {
 	if ns.acting == "" {
 		return namespace.All
@@ -103,8 +105,8 @@ func (m *Machine) clearRules(id namespace.ID) (done bool) {
 	return true
 }
 
-// RevokeBatchTokensOf ends the batch tokens that a namespace has issued so far. The entry of its deletion may be
-// gone when it returns.
+// RevokeBatchTokensOf ends the batch tokens that a namespace has issued so far. A deleted namespace
+// needs this when it returns, because RevokedPaths may have dropped the entry of its deletion.
 func (m *Machine) RevokeBatchTokensOf(id namespace.ID) {
 	prefix := strings.TrimSuffix(id.Prefix(), "/")
 	m.RevokedPaths.revoke(revokedpath.Entry{Prefix: prefix, Version: m.StateVersion(), At: m.Meta.At}, m)
@@ -135,8 +137,8 @@ func (ns *Namespaces) Memory() []MemoryCount {
 func (*Namespaces) BelongsTo() Side { return Data }
 func (*Namespaces) Scoped()         {}
 
-// Merge gives each restored namespace its present lock, limits and allowance, because a restore is often part of
-// the same incident as they are.
+// Merge gives each restored namespace its present lock, limits and allowance, because an operator
+// has often set them during the same incident that leads to the restore.
 func (ns *Namespaces) Merge(mg *RestoreMerge) {
 	for _, n := range ns.Table.Rows() {
 		present := mg.Present.Namespaces.Table.Get(n.ID)
@@ -160,7 +162,8 @@ func (ns *Namespaces) Merge(mg *RestoreMerge) {
 	}
 }
 
-// standsInFor reports whether Grove has made present for the lost keys of restored. It knows none of its settings.
+// standsInFor reports whether present is only a stand-in that addLostNamespace has made for the
+// content of restored. A stand-in has none of the settings of the original namespace.
 func standsInFor(present, restored *namespace.Namespace) bool {
 	_, isLost := present.Metadata[namespace.LostKey]
 	_, wasLost := restored.Metadata[namespace.LostKey]

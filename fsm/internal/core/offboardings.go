@@ -9,8 +9,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// ownerPrefix and the ID of an entity form the name under which revokedPaths holds its offboarding.
-// A full table merges these entries like those of one mount.
+// ownerPrefix and the ID of an entity form the name under which revokedPaths records the offboarding
+// of that entity. A full table merges these entries as it merges the paths of one mount.
 const ownerPrefix = ":owner/"
 
 // RecordOffboarding revokes the batch tokens of an entity, and lets a restore repeat the revocation.
@@ -22,8 +22,8 @@ func (m *Machine) RecordOffboarding(id identity.ID, e *identity.Entity) {
 	}
 }
 
-// batchOwnerRevoked reports whether the entity of a batch token was offboarded after its issue. For
-// an orphan without one, the entities of its creators count.
+// batchOwnerRevoked reports whether the entity of a batch token was offboarded after the token was
+// issued. For an orphan without an entity, the entities of its creators count.
 func (m *Machine) batchOwnerRevoked(b *BatchToken) bool {
 	if b.Login.Entity != "" {
 		return m.OffboardedSince(token.Login{Entity: b.Login.Entity}, b.Issued)

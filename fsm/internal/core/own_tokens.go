@@ -23,12 +23,14 @@ const (
 // OwnTrees names the tokens on which a holder acts: its own token with its descendants.
 type OwnTrees struct {
 	Token token.Hash
-	// Entity asks for the other tokens of its entity, too. Only the token of a login gets them. A
-	// child has the entity of its parent, and would otherwise reach that parent and its siblings.
+	// Entity asks for the other tokens of the holder's entity, too. It has an effect only for the
+	// token of a login. A child has the entity of its parent, and would otherwise reach that parent
+	// and its siblings.
 	Entity bool
 }
 
-// OwnershipOf returns the tokens of a holder, which may be 0. entity is as in OwnTrees.
+// OwnershipOf returns the Ownership that decides which tokens belong to a holder. holder may be 0,
+// and entity is as in OwnTrees.
 func (ts *Tokens) OwnershipOf(holder forest.Ref, entity bool) *forest.Ownership {
 	var entities []string
 	if holder != 0 && entity && ts.Forest.Parent(holder) == 0 {
@@ -51,9 +53,9 @@ func (ts *Tokens) HoldsEntity(own OwnTrees) bool {
 	return len(ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity).Entities) > 0
 }
 
-// OwnTokens copies the live tokens of a holder, or those in the tree of below if it is not empty.
-// The result is empty if below is not one of them. If there are too many, it has the upper levels,
-// and complete is false.
+// OwnTokens copies the live tokens of a holder. If below is not empty, it copies only the tree of
+// that token, and nothing if that token is not the holder's. If there are too many tokens, the
+// result has only the upper levels of the trees, and complete is false.
 func (ts *Tokens) OwnTokens(
 	own OwnTrees, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {

@@ -19,7 +19,7 @@ type Rules struct {
 	policies ordered.Tree[policy.Policy]
 	expiring ordered.Tree[string] // expiryKey → name, for the policies with an expiration
 	roles    ordered.Tree[role.Role]
-	Epoch    uint64 // of the last change of a policy, role, mount or audit device
+	Epoch    uint64 // the authorisation epoch; see Machine.Epoch
 	Changes  change.Log
 }
 
@@ -160,7 +160,8 @@ func (r *Rules) PolicyTable() ordered.Map[policy.Policy] {
 	return ordered.Map[policy.Policy](r.policies)
 }
 
-// shareContent lets a policy default use the memory of an equal one in a neighboring namespace. It is most of an
+// shareContent lets the default policy of a namespace share its text and rules with an equal default
+// policy of a namespace that is next to it in the table. That policy is most of the memory of an
 // empty namespace, and the garbage collector would scan each copy.
 func (r *Rules) shareContent(p *policy.Policy) {
 	if namespace.NameOf(p.Name) != policy.Default {

@@ -26,8 +26,9 @@ func (es *entryEvents) AddQuota(cause, kind, name string) {
 	es.Add(Event{Type: EventQuotaChanged, Cause: cause, Detail: &EventDetail{Quota: kind + "/" + name}})
 }
 
-// MovingQuotas returns a hook that makes the quotas of a mount follow it. move deletes them if to is "".
-// The quotas of quota.Applications belong to no mount: they stay, and none is added to them.
+// MovingQuotas returns a Hooks.MountLeft that makes the quotas of a mount follow the mount. move
+// must move them, or delete them if to is "". The quotas of quota.Applications belong to no mount.
+// They stay when a mount leaves that path, and the quotas of a mount that moves there are deleted.
 func MovingQuotas(move func(m *Machine, from, to string)) func(*Machine, mount.Mount, string) {
 	return func(m *Machine, mt mount.Mount, to string) {
 		if to == quota.Applications {

@@ -12,10 +12,11 @@ import (
 )
 
 // recentRevocationVersion is the cluster version from which a revocation by filter or path ends the
-// free repeats of only those used-up tokens that it selects. Before, it ends all of them.
+// free repeats of only those used-up tokens that it selects. Before, it ends those of all used-up
+// tokens. A free repeat is a retry of a token's last use, which its receipt admits without a charge.
 const recentRevocationVersion = 4
 
-// The bounds of the recent revocations, which each repeat of a last use evaluates.
+// The bounds of the recent revocations. Each repeat of a last use evaluates all these revocations.
 const (
 	maxRecentRevocations = 1024
 	maxRecentConditions  = 1024
@@ -25,23 +26,25 @@ const (
 	recentTeamShare = 8 // the part of each bound that one team gets, as a divisor
 )
 
-// RecentRevocation is a revocation by filter or path that may concern used-up tokens. Holders
-// choose the number of those tokens, so Apply does not visit them: a repeat checks the revocations
-// instead. The CBOR keys are on disk: never reuse one.
+// RecentRevocation is a revocation by filter or path that may concern used-up tokens. Holders can
+// create any number of used-up tokens, so Apply does not visit them. Instead, each repeat of a last
+// use checks the recent revocations. The CBOR keys are on disk: never reuse one.
 type RecentRevocation struct {
 	At      token.Instant  `cbor:"1,keyasint"`
 	Prefix  string         `cbor:"2,keyasint,omitempty"`
 	Filter  string         `cbor:"3,keyasint,omitempty"`
 	Dialect filter.Dialect `cbor:"4,keyasint,omitempty"`
 
-	// Only the revocations of an adoption have these fields, since MigrationVersion. BarsOnly is set outside
-	// of the adoption: a sweep then revokes nothing at the old server. Entity limits the revocation of a
-	// holder, and Number is its AdoptionHold.LastUnswept.
+	// Only the revocations that an adoption remembers have these fields, since MigrationVersion.
+	// BarsOnly is set if the adoption was not active: the revocation then only prevents later
+	// adoptions, and a sweep revokes nothing at the old server. Entity limits a holder's revocation
+	// to the tokens of that entity, and Number is the AdoptionHold.LastUnswept of that revocation.
 	BarsOnly bool   `cbor:"5,keyasint,omitempty"`
 	Entity   string `cbor:"6,keyasint,omitempty"`
 	Number   uint64 `cbor:"7,keyasint,omitempty"`
 
-	// Team is set if a team has sent the revocation. One without a prefix or a filter selects all of its tokens.
+	// Team is set if a team has sent the revocation. A revocation with a Team, and with neither a
+	// prefix nor a filter, selects all tokens of that team.
 	Team namespace.ID `cbor:"8,keyasint,omitempty"`
 
 	Bounded *filter.Filter `cbor:"-" json:"-"` // nil for a prefix
@@ -50,8 +53,9 @@ type RecentRevocation struct {
 // RecentRevocations is in time order. Entries are never overwritten, so a Frozen can share them.
 type RecentRevocations []RecentRevocation
 
-// RevokeUsedUp ends the free repeats of the used-up tokens that r selects. After too many
-// revocations of one team, it ends those of that team's tokens, and after too many in all, those of all tokens.
+// RevokeUsedUp ends the free repeats of the used-up tokens that r selects. If one team has sent too
+// many revocations, it ends the free repeats of all tokens of that team. If there are too many
+// revocations in all, it ends those of all tokens.
 func (ts *Tokens) RevokeUsedUp(r RecentRevocation) {
 	if !ts.Receipts.HasUsedUp() {
 		return
@@ -66,7 +70,8 @@ func (ts *Tokens) RevokeUsedUp(r RecentRevocation) {
 	}
 }
 
-// with appends r. If its team exceeds its share with that, one revocation replaces all of the team's.
+// with appends r. If the team of r then exceeds its share of the bounds, one revocation of all the
+// team's tokens replaces the team's revocations.
 func (rs RecentRevocations) with(r RecentRevocation) RecentRevocations {
 	if r.Team == "" {
 		return append(rs, r)

@@ -10,13 +10,13 @@ import (
 // as its reason and arguments. Before, they store its text, which is then part of the state hash.
 const refusalVersion = 4
 
-// Refuse returns the Result of a refused command. metadata.explain adds the message.
+// Refuse returns the Result of a refused command. Metadata.explain adds the message.
 func Refuse(c Code, reason refusal.Reason, args ...any) Result {
 	return Result{Code: c, Refusal: refusal.New(reason, args...)}
 }
 
-// RefuseFor is refuse for the error of a validation, which should be a *refusal.Refusal. The text
-// of any other error is stored as it is.
+// RefuseFor is Refuse for the error of a validation, which should be a *refusal.Refusal. The text of
+// any other error is stored as it is.
 func RefuseFor(c Code, err error) Result {
 	if r, ok := errors.AsType[*refusal.Refusal](err); ok {
 		return Result{Code: c, Refusal: r}
@@ -33,8 +33,8 @@ func RefuseInvalid(err error) Result {
 	return RefuseFor(Invalid, err)
 }
 
-// refuseBecause is refuse for a reason whose text includes that of cause, a refusal without
-// arguments.
+// refuseBecause is Refuse for a reason whose text includes the text of cause. If cause is a refusal,
+// it must have no arguments, because only its reason is stored.
 func refuseBecause(c Code, reason refusal.Reason, cause error, args ...any) Result {
 	inner, ok := errors.AsType[*refusal.Refusal](cause)
 	if !ok {

@@ -7,8 +7,8 @@ import (
 
 // Feature is a part of the state machine outside of the core. Each field may be empty.
 type Feature struct {
-	Commands []Command     // an empty value of each
-	Areas    func() []Area // makes those of one machine
+	Commands []Command     // an empty value of each command
+	Areas    func() []Area // makes the areas of one machine
 	AddHooks func(*Hooks)
 	// These list the kinds of RestoreChange whose edit, or whose creation, can take access away.
 	RestrictingEdits, RestrictingCreations []string

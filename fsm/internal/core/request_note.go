@@ -9,7 +9,8 @@ type RequestNote struct {
 	Action     string         `cbor:"2,keyasint"`
 	Caller     token.Accessor `cbor:"3,keyasint,omitempty"` // "" for a batch token, and without a token
 	CallerName string         `cbor:"4,keyasint,omitempty"`
-	// Holder is the same for all tokens of one user, or else of one tree.
+	// Holder has the same value for all tokens of one user, or for all tokens of one tree that has
+	// no user.
 	Holder uint64 `cbor:"5,keyasint,omitempty"`
 	Sudo   bool   `cbor:"6,keyasint,omitempty"`
 }
@@ -21,7 +22,7 @@ type RequestSubject uint8
 const (
 	EndsCaller      RequestSubject = 1 // the token that sends the request
 	EndsTokens      RequestSubject = 2
-	EndsLeases      RequestSubject = 3 // with the service and batch tokens, of a path or an entity
+	EndsLeases      RequestSubject = 3 // the leases, service tokens and batch tokens of a path or an entity
 	EndsRule        RequestSubject = 4 // a policy, a token role, a quota or a customer
 	EndsSecrets     RequestSubject = 5
 	EndsObject      RequestSubject = 6 // an entity, a group, or an object of an engine, such as a role or a key

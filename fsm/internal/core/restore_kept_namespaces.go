@@ -11,8 +11,10 @@ import (
 // changeOfNamespace is the kind of the namespaces in the report of a restore.
 const changeOfNamespace = "namespace"
 
-// ClearReturnedNamespaces precedes the merge of the areas. It finishes the deletion of each restored namespace that
-// an undo has brought back since. Later entries would otherwise remove what the restore keeps there.
+// ClearReturnedNamespaces finishes the deletion of each namespace that is being deleted in the
+// restored state, and that an undo has brought back since. Later entries would otherwise continue
+// that deletion, and remove what the restore keeps in the namespace. It runs before the merge of the
+// areas.
 func (mg *RestoreMerge) ClearReturnedNamespaces() {
 	m := mg.Restored
 	for _, n := range m.Namespaces.Table.Rows() {
@@ -23,16 +25,18 @@ func (mg *RestoreMerge) ClearReturnedNamespaces() {
 	}
 }
 
-// KeepNamespaceOf asks for the namespace of a key that an area has kept, if the present state has that namespace.
-// Only an area whose rows may outlast a namespace needs it; see Resident.
+// KeepNamespaceOf makes the restore keep the namespace of a key that an area has kept, if the
+// present state has that namespace. Only an area whose rows may outlast their namespace must call
+// it. KeepNamespaces finds the namespaces of the rows of a Resident by itself.
 func (mg *RestoreMerge) KeepNamespaceOf(key string) {
 	if mg.SameCluster {
 		mg.wanted = append(mg.wanted, namespace.Of(key))
 	}
 }
 
-// KeepNamespaces follows the merge of the areas. It gives the restored state the namespace of all that they have
-// kept. The result is valid at every cluster version that has namespaces.
+// KeepNamespaces adds to the restored state the namespaces of all rows that the areas have kept. It
+// runs after the merge of the areas. The resulting state is valid at every cluster version that has
+// namespaces.
 func (mg *RestoreMerge) KeepNamespaces() {
 	m, present := mg.Restored, mg.Present.Namespaces.Table
 	for _, id := range append(m.missingNamespaces(), mg.wanted...) {
@@ -51,8 +55,9 @@ func (mg *RestoreMerge) KeepNamespaces() {
 	}
 }
 
-// keepNamespace adds a present namespace and its ancestors, unless the restored state has them. The token store
-// keeps its settings, which bound the tokens below it, but not its password policies.
+// keepNamespace adds a present namespace and its ancestors, unless the restored state has them. The
+// namespace's token store keeps its settings, because they bound the tokens below it. Its password
+// policies are not kept.
 func (mg *RestoreMerge) keepNamespace(present *namespace.Namespace) {
 	m := mg.Restored
 	if m.Namespaces.Table.Get(present.ID) != nil {
@@ -69,8 +74,8 @@ func (mg *RestoreMerge) keepNamespace(present *namespace.Namespace) {
 	mg.Kept.Add(changeOfNamespace, RestoreKeeps, name)
 }
 
-// addNamespace adds a namespace for content that is already there, and returns its path. It gets another name if
-// a sibling or a mount of its parent has the given one.
+// addNamespace adds a namespace for content that is already in the state, and returns its path. The
+// namespace gets another name if a sibling or a mount of its parent has the given one.
 func (m *Machine) addNamespace(n namespace.Namespace, name string, store mount.Mount) string {
 	ns := &m.Namespaces
 	free := name

@@ -19,7 +19,8 @@ const KeptStorageVersion = 7
 // Rewind. Apply never reads them.
 func (m *Machine) SetLayouts(l storage.Layouts) { m.Mounts.Layouts = l }
 
-// RevertPlugins names the mounts of plugins in m, a restored state, that do not keep their present storage.
+// RevertPlugins marks the plugin mounts at paths, so that a restore reverts their storage instead of
+// keeping the present one. m is the restored state.
 func (m *Machine) RevertPlugins(paths []string) error {
 	m.Mounts.reverted = nil
 	for _, path := range paths {
@@ -33,7 +34,7 @@ func (m *Machine) RevertPlugins(paths []string) error {
 	return nil
 }
 
-// RevertsStorageOf reports whether the operator of a restore has named the mount of a plugin.
+// RevertsStorageOf reports whether Machine.RevertPlugins has marked the mount with that UUID.
 func (t *MountTable) RevertsStorageOf(uuid string) bool { return slices.Contains(t.reverted, uuid) }
 
 // LayoutOf returns the layout of a mount's engine.
@@ -45,8 +46,9 @@ func LayoutOf(l storage.Layouts, mt *mount.Mount) storage.Layout {
 }
 
 // keepStorage carries the present entries below storage.KeptPrefix over into the restored state. A
-// mount with such entries stays even if the snapshot lacks it. The data keys of another cluster could
-// not decrypt the entries, so its snapshot removes them, and the report names them.
+// mount with such entries stays even if the snapshot lacks it. The snapshot of another cluster
+// removes the entries instead, because that cluster's data keys could not decrypt them. The report
+// then names the entries of the mounts that the snapshot lacks.
 func (t *MountTable) keepStorage(mg *RestoreMerge) {
 	if !mg.Restored.Meta.Supports(KeptStorageVersion) {
 		return
@@ -54,7 +56,7 @@ func (t *MountTable) keepStorage(mg *RestoreMerge) {
 	present, restored := &mg.Present.Mounts, t.UUIDs()
 	for _, mt := range ordered.All(present.Enabled) {
 		if home := mg.Present.Namespaces.Table.Row(namespace.Of(mt.Path)); home != nil && home.Deleted && !restored[mt.UUID] {
-			continue // the deletion has not reached it yet
+			continue // the deletion of its namespace has not removed the mount yet
 		}
 		s, hasKept := ordered.At(t.Stores, mt.UUID), false
 		ordered.At(present.Stores, mt.UUID).Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
@@ -76,8 +78,8 @@ func (t *MountTable) keepStorage(mg *RestoreMerge) {
 	}
 }
 
-// keepMount adds a mount that was enabled after the snapshot. If a restored mount or namespace needs its
-// path, it moves to the path that its accessor names in the same namespace.
+// keepMount adds a mount that was enabled after the snapshot. If a restored mount or namespace has
+// its path, the mount gets its accessor as its path, in the same namespace.
 func (t *MountTable) keepMount(mg *RestoreMerge, mt mount.Mount) {
 	name := mt.Path
 	for free := mt.Accessor + "/"; mg.Restored.isPathTaken(mt.Path); free = "_" + free {

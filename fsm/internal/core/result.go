@@ -57,8 +57,8 @@ func (r *Result) size() int {
 	return n
 }
 
-// retryable reports a refusal that the same request may not get later. It costs its caller nothing,
-// and no idempotency key remembers it.
+// retryable reports whether r is a temporary refusal, so that the same request may succeed later.
+// Such a refusal costs its caller nothing, and no idempotency key remembers it.
 func (r *Result) retryable() bool { return r.Code == Unavailable || r.Code == TooMany }
 
 // Err returns the refusal in r as an *Error, or nil.

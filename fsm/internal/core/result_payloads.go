@@ -9,9 +9,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Four commands return more than the plain fields of a Result hold. Each has a constructor and an
-// accessor here, and only package undo has another use for Result.Report. The encodings are in the state and
-// on the wire between releases: never change one.
+// The commands below return one of four payloads, for which the plain fields of a Result have no
+// room. Each payload has a constructor and an accessor here. Only package undo has another use for
+// Result.Report. The encodings are in the state and on the wire between releases: never change one.
 //
 //	command                   payload            Result.Report
 //	RevokeByFilter, Offboard  RevocationReport   CBOR
@@ -67,7 +67,8 @@ func ImportResult(outcomes []ImportOutcome) Result { return Result{Report: strin
 // ImportOutcomes returns the outcome for each key that an ImportKeys has handled, in their order.
 func (r *Result) ImportOutcomes() []ImportOutcome { return []ImportOutcome(r.Report) }
 
-// SecretResult is the inverse of Result.WrittenSecret. Only the metadata of the secret need Report.
+// SecretResult is the inverse of Result.WrittenSecret. Report holds only the custom metadata of the
+// secret, because the number and the times of the version fit into plain fields.
 func SecretResult(written, custom *kv.Version) Result {
 	r := Result{Count: written.Number, Report: custom.Binding + custom.Sealed}
 	if written.Deletion != 0 {
@@ -99,12 +100,13 @@ type RevocationReport struct {
 	Truncated bool `cbor:"5,keyasint,omitempty"`
 	// Leases counts the leases by the path of their mount.
 	Leases map[string]uint64 `cbor:"6,keyasint"`
-	// LeasesUncounted reports that the cluster has too many leases to count them in apply.
+	// LeasesUncounted reports that the cluster has too many leases to count them in Apply.
 	LeasesUncounted bool          `cbor:"7,keyasint,omitempty"`
 	Sample          []ListedToken `cbor:"8,keyasint,omitempty"` // oldest first
 	IncludesCaller  bool          `cbor:"9,keyasint,omitempty"`
 	RootTokens      uint64        `cbor:"10,keyasint,omitempty"`
-	// Certificates counts those that end with the tokens and leases, unless LeasesUncounted is set.
+	// Certificates counts the certificates that end with the tokens and leases, unless
+	// LeasesUncounted is set.
 	Certificates uint64 `cbor:"11,keyasint,omitempty"`
 }
 

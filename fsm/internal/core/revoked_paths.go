@@ -17,7 +17,8 @@ func (p *revokedPaths) revoke(e revokedpath.Entry, m *Machine) {
 	p.Add(e)
 }
 
-// keep adds entries of another state with their own versions, which the next restore compares with its snapshot.
+// keep adds entries of another state. They keep their own versions, because the next restore
+// compares these with the version of its snapshot.
 func (p *revokedPaths) keep(entries []revokedpath.Entry, m *Machine) {
 	if len(entries) == 0 {
 		return
@@ -71,8 +72,9 @@ func (p revokedPaths) Rows() []RowSet {
 	return []RowSet{RowsOf(RowRevokedPath, p.All()), RowsOf(RowLostRange, p.LostRanges())}
 }
 
-// Compare adds the paths that were revoked since the snapshot. The batch tokens that
-// they had issued before the snapshot work again, and cannot be listed.
+// Compare adds the paths that were revoked since the snapshot. The batch tokens that were issued at
+// these paths before the snapshot work again. They are not stored, so the report can name only the
+// paths.
 func (p revokedPaths) Compare(c *RestoreComparison) {
 	if c.Restored.header.Salt != c.Present.header.Salt {
 		return

@@ -4,7 +4,7 @@ package core
 // is administered in one namespace. See Namespaced for those that work outside of the root namespace.
 // Every other command and area belongs to the cluster.
 type Scoped interface {
-	// Scoped only declares, and is never called.
+	// Scoped is a marker method, and is never called.
 	Scoped()
 }
 

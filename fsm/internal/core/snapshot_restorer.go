@@ -108,8 +108,9 @@ func (r *Restorer) Finish() (*Machine, error) {
 	return m, nil
 }
 
-// Link returns the restored machine and the checks of the invariants that rows can violate. The machine
-// must not be used before all checks have passed. They only read, and may run concurrently.
+// Link returns the restored machine and the checks of the invariants that rows can violate. The
+// machine must not be used before all checks have passed. The checks only read, and may run
+// concurrently.
 func (r *Restorer) Link() (*Machine, []func() error, error) {
 	if r.last == 0 {
 		return nil, nil, fmt.Errorf("snapshot has no header row")

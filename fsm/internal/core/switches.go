@@ -11,29 +11,33 @@ import (
 const SwitchesVersion = 7
 
 // Switch names a rule that a new cluster enforces from its start. An upgraded cluster enforces it
-// once its operator says so, because an honest set-up may rely on the earlier behavior.
+// only after its operator turns it on, because a legitimate set-up may rely on the earlier behavior.
 type Switch string
 
 // The switches. Their names are on disk.
 const (
 	// SwitchDelegation makes the ceilings of tokens take effect.
 	SwitchDelegation Switch = "delegation"
-	// SwitchAPIKeys keeps the rights of an issuer from its keys, and holds imports to those of a creation.
+	// SwitchAPIKeys keeps a new API key from inheriting the rights of its creator, and makes an
+	// import need the rights that the creation of its keys would need.
 	SwitchAPIKeys Switch = "api-keys"
-	// SwitchParameterDefaults makes constraints on parameters judge the default of an absent field.
+	// SwitchParameterDefaults applies the parameter rules of policies also to the default value of
+	// an omitted field.
 	SwitchParameterDefaults Switch = "parameter-defaults"
-	// SwitchCreators refuses the older orphans of an entity that is not active, and makes rate limits
-	// follow token.Login.Account.
+	// SwitchCreators refuses the orphans of earlier releases while their creator's entity is not
+	// active, and makes rate limits follow token.Login.Account.
 	SwitchCreators Switch = "creators"
-	// SwitchKVFolders gives a request for a KV folder all costs and conditions of its single requests.
+	// SwitchKVFolders gives a request for a KV folder all the costs and conditions of the single
+	// requests that it stands for.
 	SwitchKVFolders Switch = "kv-folders"
-	// SwitchLoginProof lets a token have only what its own login is known to have proved, and makes
-	// the claims about an entity in identity tokens the entity's values. Identity tokens without
-	// an origin end.
+	// SwitchLoginProof gives a token only the rights that its own login is known to have proved. In
+	// identity tokens, the claims about an entity then always have the entity's values, and identity
+	// tokens without an origin end.
 	SwitchLoginProof Switch = "login-proof"
 	// SwitchMachines keeps machines that share an entity from acting on each other's tokens.
 	SwitchMachines Switch = "machines"
-	// SwitchSignedLogins keeps every token from shedding its limits by a certificate or an identity token.
+	// SwitchSignedLogins keeps every token from shedding its limits by logging in with a certificate
+	// or an identity token that Grove has signed for it.
 	SwitchSignedLogins Switch = "signed-logins"
 	// SwitchCustomerNames shows applications the name of a customer only for the tokens of that customer.
 	SwitchCustomerNames Switch = "customer-names"
@@ -98,15 +102,15 @@ func (t settingTable) enforces(s Switch) bool {
 	return value != nil
 }
 
-// enforceSwitchesIfNew turns the switches on when a new cluster gets its first version. Such a
-// cluster has no token but its first one.
+// enforceSwitchesIfNew turns the switches on when a new cluster gets its first cluster version. A
+// cluster is new if it has created no token but its first root token.
 func (m *Machine) enforceSwitchesIfNew(version uint32) {
 	if !m.isNew() {
 		return
 	}
 	for _, e := range switches {
 		if version >= e.version {
-			_ = m.settings.put(&m.Meta, setting.Entry{Key: e.setting, Value: []byte(enforceValue)}) // version 0 has no settings
+			_ = m.settings.put(&m.Meta, setting.Entry{Key: e.setting, Value: []byte(enforceValue)}) // cannot fail: the table is empty at version 0
 		}
 	}
 }
@@ -154,10 +158,10 @@ func (m *Machine) setSwitch(s Switch, enforce bool) Result {
 
 // keepSwitches turns on the switches that the present state enforces, so that a restore opens
 // nothing that the operator has closed since. The snapshot of another cluster brings its own
-// switches, because its set-ups may rely on them.
+// switches, because the set-ups of that cluster may rely on them.
 //
-// A token from before a switch existed may need a preparation that the snapshot lacks. Turning the
-// switch off and on again repeats it.
+// A token from before a switch existed may need a preparation, such as AddCeilings, that the
+// snapshot lacks. Turning the switch off and on again repeats that preparation.
 func (t *settingTable) keepSwitches(mg *RestoreMerge) {
 	if !mg.SameCluster || !mg.Restored.Meta.Supports(SwitchesVersion) {
 		return

@@ -11,8 +11,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// CostOf returns the units that the budget of its caller must have left for c. An empty budget must
-// end nothing and must not keep anything alive, so revocations and a token's own renewal are free.
+// CostOf returns the units that the token budget of the caller must have left to pay for c.
+// Revocations and a token's own renewal are free, because an empty budget must neither prevent a
+// revocation nor make a token expire.
 func CostOf(c Command) uint64 {
 	if p, ok := c.(Pricer); ok {
 		return p.Price()
@@ -23,8 +24,9 @@ func CostOf(c Command) uint64 {
 	return 1 + uint64(TraitsOf(c).Extra)
 }
 
-// applyAndSpend applies the command of a caller with a budget, if all its budgets can pay. As with
-// uses, a refused command is paid for. If a request has two commands, only the second one is.
+// applyAndSpend applies the command of a caller with a budget, if all the caller's budgets can pay.
+// A refused command is paid for, just as it consumes a use. If a request has two commands, only the
+// second one is paid for.
 func (m *Machine) applyAndSpend(c Command, x *ApplyContext) Result {
 	b := &m.Tokens.Budgets
 	var buffer [budget.MaxDepth]budget.Budget
@@ -81,8 +83,9 @@ func (ts *Tokens) addSpendingEvent(typ EventType, id token.BudgetID, x *ApplyCon
 	ts.Meta.Events.Add(e)
 }
 
-// describeSpender returns the result of a read that was paid for. It has all that a lookup of the
-// caller shows, so that its proposer need not wait for its replica.
+// describeSpender returns the result of a read that a budget has paid for. The result has all that a
+// lookup of the caller shows, so that the proposer need not wait until its own replica has applied
+// the entry.
 func (ts *Tokens) describeSpender(chain budget.Chain, x *ApplyContext) Result {
 	r := budgetsResult(chain)
 	if x.Caller != 0 && !ts.Forest.Token(x.Caller).UseLimited() {
@@ -106,8 +109,9 @@ func RefuseSpending(b *budget.Budget, cost uint64, now token.Date) Result {
 	return r
 }
 
-// From briefSpendingVersion on, the result of SpendBudget has the caller only after a use. A check has
-// read that record after its barrier, and every replica would copy it.
+// briefSpendingVersion is the cluster version from which the result of SpendBudget has the caller's
+// record only if a use was charged. Otherwise the record is not needed, and every replica would copy
+// it: the authorization check has already read it after its read barrier.
 const briefSpendingVersion = 7
 
 // SpendBudget pays for an authorization check of a caller with a budget. Like ChargeToken, it

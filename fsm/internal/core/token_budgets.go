@@ -20,16 +20,17 @@ const BudgetHistoryVersion = 7
 
 // The events of token budgets.
 const (
-	// EventBudgetLow reports the first request of a period that finds a budget at its warning share.
+	// EventBudgetLow reports the first request in a period after which a budget has reached its
+	// WarnPercent.
 	EventBudgetLow EventType = "budget.low"
 
 	EventBudgetExhausted EventType = "budget.exhausted" // a request has spent the last unit
 	EventBudgetChanged   EventType = "budget.changed"   // by an operator
 )
 
-// TokenBudgets bounds the requests and the living tokens of trees (P12). A token stores the ID of
-// its nearest budget. Every token that it creates gets the same one, or a new one inside it, even
-// if it is an orphan.
+// TokenBudgets bounds the requests and the living tokens of trees (the guarantee of exact budgets,
+// P12). A token stores the ID of its nearest budget. Every token that it creates, even an orphan,
+// gets the same budget or a new one inside that budget.
 type TokenBudgets struct {
 	Table budget.Table
 	spent uint64 // for monitoring only: a snapshot does not contain it
@@ -40,7 +41,8 @@ type TokenBudgets struct {
 
 func (b *TokenBudgets) Init(m *Machine) { b.meta, b.calendar = &m.Meta, &m.calendar.Calendar }
 
-// date returns the real time for a read at now, and that of the last entry for 0.
+// date returns the real time for a read at now. If now is 0, it returns the real time of the last
+// entry.
 func (b *TokenBudgets) date(now token.Instant) token.Date { return b.calendar.Date(b.meta.Now(now)) }
 
 func (b *TokenBudgets) ReturnTo(now token.Date) { b.Table.ReturnTo(now) }
@@ -71,8 +73,9 @@ func (b *TokenBudgets) Len() int { return b.Table.Len() }
 // Spent returns the units that requests have spent since the machine was made or restored.
 func (b *TokenBudgets) Spent() uint64 { return b.spent }
 
-// PayingBudget returns the nearest budget that pays for the requests of t. A wrapping token is in the
-// budget of its creator, who has paid for the response already.
+// PayingBudget returns the nearest budget that pays for the requests of t, or 0. It returns 0 for a
+// wrapping token, although that is in the budget of its creator, because the creator has already
+// paid for the response.
 func PayingBudget(t forest.Token) token.BudgetID {
 	if id := t.Budget(); id != 0 && !t.HasPolicy(policy.Wrapping) {
 		return id
@@ -98,9 +101,8 @@ func (ts *Tokens) HasDead(now token.Instant) bool {
 	return anyRevoked || f.NextDue(now) != 0
 }
 
-// Create calls insert to add the token rec inside the budget of its creator, which may be 0. Before,
-// it opens a budget for each of the limits that is not zero, the outermost first, and sets
-// rec.Budget.
+// Create calls insert to add the token rec inside the budget creator, which may be 0. First it opens
+// a budget for each of the limits that is not zero, the outermost first, and sets rec.Budget.
 //
 // scope: the token and the opened budgets are new.
 func (b *TokenBudgets) Create(
@@ -186,7 +188,8 @@ func (c *ResizeBudget) Growth(*Machine) Growth {
 	return OrdinaryGrowth
 }
 
-// Apply refuses a caller that is in the budget itself, whatever its policies: it would escape.
+// Apply refuses a caller that is in the budget itself, whatever its policies, because it could lift
+// its own limits.
 func (c *ResizeBudget) Apply(m *Machine, x *ApplyContext) Result {
 	b := &m.Tokens.Budgets
 	chain := x.ResolveBudget(m, c.ID)
@@ -215,7 +218,7 @@ func (c *ResizeBudget) Apply(m *Machine, x *ApplyContext) Result {
 	return Result{}
 }
 
-// Link counts the tokens of a snapshot.
+// Link counts the tokens of a snapshot into their budgets.
 func (b *TokenBudgets) Link(r *Restorer) error {
 	if err := b.Table.CheckLinks(); err != nil {
 		return err
@@ -252,7 +255,7 @@ func (b *TokenBudgets) Merge(mg *RestoreMerge) {
 	if !mg.Preview {
 		b.Table.KeepFrom(&mg.Present.Tokens.Budgets.Table)
 		mg.Restored.Tokens.keepCustomersOfKeys(&mg.Present.Tokens)
-		if len(b.calendar.Eras()) > 0 { // the snapshot may be from a wrong clock
+		if len(b.calendar.Eras()) > 0 { // a wrong clock may have dated the snapshot's periods
 			b.ReturnTo(b.date(0))
 		}
 	}
@@ -291,5 +294,5 @@ func (f FrozenBudgets) Rows() []RowSet {
 	}
 }
 
-// Portable leaves the budgets out, because merge replaces their figures.
+// Portable leaves the budgets out, because Merge replaces their figures.
 func (FrozenBudgets) Portable() FrozenArea { return nil }

@@ -21,8 +21,8 @@ const (
 // EnforcesCeilings reports whether the ceilings of tokens take effect.
 func (m *Machine) EnforcesCeilings() bool { return m.Enforces(SwitchDelegation) }
 
-// PutDelegation is PutSwitch for SwitchDelegation, and works below SwitchesVersion. Before it enforces
-// ceilings, the proposer gives older tokens theirs with AddCeilings.
+// PutDelegation is PutSwitch for SwitchDelegation, and also works below SwitchesVersion. Before the
+// proposer turns the switch on, it gives older tokens their ceilings with AddCeilings.
 type PutDelegation struct {
 	Caller  Caller `cbor:"1,keyasint,omitzero"`
 	Enforce bool   `cbor:"2,keyasint,omitempty"`
@@ -41,8 +41,9 @@ func (c *PutDelegation) Apply(m *Machine, _ *ApplyContext) Result {
 }
 
 // AddCeilings gives children the ceilings that follow from their parents. Tokens lists parents
-// before their children. The proposer has decided that they derive their rights, which needs an ACL.
-// Result.Count is the number of list entries that were handled; the proposer sends the rest again.
+// before their children. The proposer has decided that these children derive their rights from their
+// parents, because that decision needs an ACL. Result.Count is the number of list entries that were
+// handled; the proposer sends the rest again.
 type AddCeilings struct {
 	Tokens []token.Accessor `cbor:"1,keyasint"`
 }
@@ -89,9 +90,9 @@ func (c *AddCeilings) GoingBack(*Machine) Outcome {
 	return Repeated.By(func(p Past) { p.Repeat(c) })
 }
 
-// limitsBelow returns the limits of an existing child if it derives its rights from its parent.
-// derives is false if its policies or its entity show that it cannot, and below the root policy, which
-// needs no ceiling.
+// limitsBelow returns the limits that an existing child has if it derives its rights from its
+// parent. derives is false if the child's policies or entity show that its rights come from
+// elsewhere. It is also false if the parent has the root policy, which needs no ceiling.
 func limitsBelow(parent token.Holder, child *token.Record) (limits token.PackedLimits, derives bool, err error) {
 	if !isSubset(child.Policies, parent.Policies) || child.Login.Entity != parent.Entity ||
 		slices.Contains(parent.Policies, policy.Root) {
@@ -110,9 +111,9 @@ type CeilingToken struct {
 	Err error
 }
 
-// CeilingTokens calls visit for the live tokens that have or lack ceilings, parents before their
-// children, until it returns false. A token of an earlier release does not tell whether it was made
-// with sudo or a role's policies: elevated decides that.
+// CeilingTokens calls visit for the live tokens that have ceilings or should get them, parents
+// before their children, until visit returns false. A token of an earlier release does not record
+// whether it was made with sudo or with a role's policies, so the function elevated decides that.
 func (f *Frozen) CeilingTokens(
 	now token.Instant, elevated func(parent, child *token.Record) bool, visit func(CeilingToken) bool,
 ) {

@@ -51,7 +51,8 @@ func (c *CreateToken) Sender() Caller           { return c.Caller }
 
 func (c *CreateToken) grantedPolicies() []string { return c.Token.Policies }
 
-// Traits lets a standby generate a root token of its site.
+// Traits marks the root token of an operator as OperatesCluster, so that a standby can generate a
+// root token of its site.
 func (c *CreateToken) Traits() Traits {
 	return Traits{NeedsStoredCaller: true, OperatesCluster: c.Elevated && c.Caller.IsZero()}
 }
@@ -210,8 +211,8 @@ func isSortedSet(names []string) bool {
 	return true
 }
 
-// CheckRoom returns a refusal and false if the token is too large, or if it is large and all large
-// tokens together have reached MaxLargeTokens.
+// CheckRoom returns a refusal and false if the token is too large. Below WideBoundsVersion, it also
+// refuses a large token if all large tokens together have reached MaxLargeTokens.
 func (ts *Tokens) CheckRoom(rec *token.Record) (r Result, ok bool) {
 	if !ts.Meta.Supports(tokenBoundsVersion) || rec.Size() <= forest.LargeProperties {
 		return r, true
@@ -225,8 +226,8 @@ func (ts *Tokens) CheckRoom(rec *token.Record) (r Result, ok bool) {
 	return r, true
 }
 
-// isOperatorRoot reports whether a root token without a caller is one that an operator has generated.
-// It must expire, unless it comes from the routes that take unseal keys.
+// isOperatorRoot reports whether a root token without a caller is one that an operator has
+// generated. Such a token must expire, unless it comes from the routes that take unseal keys.
 func (ts *Tokens) isOperatorRoot(c *CreateToken) bool {
 	if !ts.Meta.Supports(operatorRootVersion) || !c.Elevated {
 		return false
@@ -295,7 +296,8 @@ func (ts *Tokens) releaseDeadHash(h token.Hash, a token.Accessor) {
 }
 
 // InsertToken adds a token to the forest, or returns a refusal. Every token but the first root token
-// enters here, so no command can escape Hooks.AdmitToken. That hook explains the argument holder.
+// enters here, so no command can escape Hooks.AdmitToken. The comment of that hook explains the
+// argument holder.
 func (m *Machine) InsertToken(rec *token.Record, parent, holder forest.Ref) (forest.Ref, Result) {
 	for _, admit := range m.Hooks.AdmitToken {
 		if r, ok := admit(m, rec, holder); !ok {

@@ -11,7 +11,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Standing returns the standing of the first entity of a token that is not active, if there is one.
+// Standing returns the standing of the first entity of l that is not active, and Active if there is
+// none. An orphan of an earlier release counts as active while SwitchCreators is off.
 func (a *IdentityArea) Standing(l token.Login) identity.Standing {
 	if l.AwaitsSwitch() && !a.settings.enforces(SwitchCreators) {
 		return identity.Active
@@ -101,9 +102,9 @@ func (ts *Tokens) BatchStatus(b *BatchToken, now token.Instant) TokenStatus {
 	}
 }
 
-// assignEntity completes the entities of a token that its caller creates. It has the entity of its
-// parent, unless its role lets it have that of an alias. It returns a refusal and false if the
-// record claims anything else.
+// assignEntity completes the entities of a token that the caller creates. The new token has the
+// entity of its parent, unless its role lets it have the entity of an alias. assignEntity returns a
+// refusal and false if the record claims anything else.
 func (m *Machine) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok bool) {
 	ts := &m.Tokens
 	asked := rec.Login
@@ -138,8 +139,9 @@ func (m *Machine) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok
 //   - A restore keeps offboardings, and the disabling of entities that were deleted.
 const CreatorVersion = 7
 
-// bindToCreator completes the Login of a token that its caller creates. account is the proposer's
-// result for the token. It returns a refusal and false if the caller may create nothing.
+// bindToCreator completes the Login of a token that the caller creates. account is the Login.Account
+// that the proposer has computed for the token. It returns a refusal and false if the caller may
+// create no tokens.
 func (ts *Tokens) bindToCreator(c *CreateToken, account token.PackedAccount, x *ApplyContext) (r Result, ok bool) {
 	if !ts.Meta.Supports(CreatorVersion) || x.Caller == 0 {
 		return r, true
@@ -153,8 +155,9 @@ func (ts *Tokens) bindToCreator(c *CreateToken, account token.PackedAccount, x *
 	return r, true
 }
 
-// MayCreate reports whether an admitted token may make others. While SwitchCreators is off, an orphan of
-// an earlier release keeps working although its creator's entity is not active. It may create nothing.
+// MayCreate reports whether an admitted token may create others. While SwitchCreators is off, an
+// orphan of an earlier release keeps working although its creator's entity is not active. Such an
+// orphan may create no tokens.
 func (ts *Tokens) MayCreate(creator token.Login) bool {
 	return !creator.AwaitsSwitch() || ts.Identities.standingOfAll(creator) == identity.Active
 }
