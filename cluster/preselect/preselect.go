@@ -96,7 +96,7 @@ func (s *Service) callOthers(ctx context.Context, request fsm.PreselectionReques
 
 // Serve preselects the filter in arg for another member.
 func (s *Service) Serve(ctx context.Context, arg []byte) ([]byte, error) {
-	// Any member may call, not only the leader. A removed node's certificate stays valid for weeks.
+	// Any member may call, not only the leader. A removed node's certificate stays valid as long as its CA.
 	if !s.cfg.Raft.HasServer(rpc.CallerOf(ctx)) {
 		return nil, rpc.RefusedError("the caller is not a member of the cluster")
 	}

@@ -223,7 +223,7 @@ func (s *SealKeys) storeNewKey(ctx context.Context, key []byte) error {
 	return s.storePending(key)
 }
 
-// checkCaller refuses a removed node, whose certificate stays valid for weeks.
+// checkCaller refuses a removed node, whose certificate stays valid as long as its CA.
 func (s *SealKeys) checkCaller(ctx context.Context) error {
 	if from := rpc.CallerOf(ctx); !s.cfg.Raft.HasServer(from) {
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
