@@ -134,10 +134,10 @@ func unreachableReason(path string) string {
 		return "never matches: * stands for anything only at the end, and + for one segment"
 	case path != strings.TrimSpace(path):
 		return "matches only names with that space at the beginning or the end"
-	case strings.Contains(path, "//"):
-		return "never matches: it has an empty segment"
 	case !strings.HasPrefix(path, "/") && strings.Contains(path, "://"):
 		return "never matches: it is the address of a server"
+	case strings.Contains(path, "//"):
+		return "never matches: it has an empty segment"
 	case !norm.NFC.IsNormalString(path):
 		return fmt.Sprintf("does not match the usual spelling %+q of the same text: "+
 			"it has a decomposed accent or a similar character (%+q). "+

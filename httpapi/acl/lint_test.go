@@ -30,6 +30,7 @@ func TestReview(t *testing.T) {
 		`path "app/a/../b" { capabilities = ["deny"] }`:                  {"dot segment"},
 		`path "app/a/.*" { capabilities = ["deny"] }`:                    nil,
 		`path "a//b" { capabilities = ["read"] }`:                        {"an empty segment"},
+		`path "https://grove.example/a" { capabilities = ["read"] }`:     {"the address of a server"},
 		`path "a/{{identity.entity.id}}" { capabilities = ["read"] }`:    {"template"},
 		`path "a" { capabilities = ["read"] mfa_methods = ["x"] }`:       {`path "a": mfa_methods has no effect`},
 		`path "a" { capabilities = ["read"] ` + group + ` }`:             {`path "a": control_group has no effect`},
