@@ -155,7 +155,7 @@ func (s *shamirSeal) describe(st *fsm.AdmissionStatus, present fsm.UnsealKeys) {
 
 // InitSealed creates a cluster on a node with the seal "shamir", and returns its unseal keys. If checkNew
 // accepts the node, the keys become its seal before create writes the credentials. With keys and an
-// error, the cluster exists but does not know them.
+// error, the cluster exists, but may not have recorded them.
 func (u *UnsealKeys) InitSealed(
 	ctx context.Context, shares, threshold int, checkNew, create func() error,
 ) ([][]byte, error) {
