@@ -20,7 +20,7 @@ import (
 // ignoredStanzaKeys are the valid keys of a stanza that have no effect in Grove.
 var ignoredStanzaKeys = []string{"control_group", "mfa_methods", "subscribe_event_types"}
 
-// conditionKeys are the keys of a stanza that only a grant has use for.
+// conditionKeys are the keys of a stanza that apply only to a grant. A deny ignores them.
 var conditionKeys = []string{"allowed_parameters", "denied_parameters", "required_parameters"}
 
 // maxWarnings is the number of warnings after which Review only looks for errors.
@@ -124,7 +124,8 @@ func templateProblem(r *policy.Rule, texts, names []string) string {
 	return ""
 }
 
-// unreachableReason returns the reason that the intended requests do not have this path, or "".
+// unreachableReason returns why a rule with this path misses the requests that its author probably
+// means, or "".
 func unreachableReason(path string) string {
 	switch {
 	case strings.HasPrefix(path, "v1/"):
@@ -133,10 +134,10 @@ func unreachableReason(path string) string {
 		return "never matches: * stands for anything only at the end, and + for one segment"
 	case path != strings.TrimSpace(path):
 		return "matches only names with that space at the beginning or the end"
-	case strings.Contains(path, "//"):
-		return "never matches: it has an empty segment"
 	case !strings.HasPrefix(path, "/") && strings.Contains(path, "://"):
 		return "never matches: it is the address of a server"
+	case strings.Contains(path, "//"):
+		return "never matches: it has an empty segment"
 	case !norm.NFC.IsNormalString(path):
 		return fmt.Sprintf("does not match the usual spelling %+q of the same text: "+
 			"it has a decomposed accent or a similar character (%+q). "+
@@ -150,7 +151,8 @@ func unreachableReason(path string) string {
 	return ""
 }
 
-// The parts of a URL that gateways do not show to policies. They keep an encoded slash.
+// These match the parts of a URL that a gateway decodes or removes before policies see the path.
+// Only an encoded slash stays as it is.
 var (
 	urlEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
 	urlQuery  = regexp.MustCompile(`\?[^/]*=`)
