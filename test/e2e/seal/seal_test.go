@@ -269,10 +269,9 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	c.Kill()
 
 	fresh := start(t, 2, service.Block(false))
-	fresh.WantOutput(fresh.Nodes[1], 0, "", "operator", "raft", "snapshot", "restore", "-force", newer)
-	fresh.Root = c.Root
+	fresh.forceRestore(fresh.Nodes[1], newer, c.Root)
 	fresh.wantValid(before, after, fresh.batchToken())
-	fresh.WantOutput(fresh.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", older)
+	fresh.forceRestore(fresh.Nodes[0], older, c.Root)
 	fresh.wantValid(before, fresh.batchToken())
 
 	fresh.rotateSealKey(fresh.Nodes[1], 0, "transit, done", "-revoke-batch-tokens")
@@ -280,6 +279,38 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	for _, nd := range fresh.Nodes {
 		fresh.Expect(403, nd, "GET", "auth/token/lookup-self", before, nil)
 	}
+}
+
+// forceRestore restores a snapshot that has the token root. On a stalled machine the leader can step down
+// meanwhile. The outcome is then unknown, and the restore is repeated once, as its error advises.
+func (c *cluster) forceRestore(nd *grovetest.Node, file, root string) {
+	c.T.Helper()
+	args := []string{"operator", "raft", "snapshot", "restore", "-force", file}
+	out, code := c.Operate(nd, args...)
+	if strings.Contains(out, "Repeat the restore") {
+		c.T.Logf("repeating the restore after: %s", out)
+		c.adoptWorkingRoot(nd, root, c.Root)
+		out, code = c.Operate(nd, args...)
+	}
+	if code != 0 {
+		c.T.Fatalf("%v: got exit code %d and\n%s\nwant 0", args, code, out)
+	}
+	c.Root = root
+}
+
+// adoptWorkingRoot waits until a node accepts one of the tokens, and uses that one from then on.
+func (c *cluster) adoptWorkingRoot(nd *grovetest.Node, tokens ...string) {
+	c.T.Helper()
+	c.Await("a root token works", func() bool {
+		for _, token := range tokens {
+			r, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", token, nil)
+			if err == nil && r.Status == http.StatusOK {
+				c.Root = token
+				return true
+			}
+		}
+		return false
+	})
 }
 
 // TestSealGuide runs the commands of the guide on a cluster with a seal.
