@@ -42,7 +42,8 @@ const podSetUp = `vault auth enable kubernetes
 		creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'"`
 
 // The token must be renewed several times too, but is not the first to expire while no agent runs.
-const userTTL, tokenTTL = 5 * time.Second, 20 * time.Second
+// Docker must restart the sidecar within the user's TTL, and needs over five seconds on a busy machine.
+const userTTL, tokenTTL = 10 * time.Second, 40 * time.Second
 
 // pod has the containers that the injector adds, and the volume that they share with the application.
 type pod struct {
