@@ -23,6 +23,7 @@ esac
 echo ready
 while :; do
   # A read that times out within a line returns the characters that it has consumed.
+  rest=
   read -rt 0.2 rest </dev/tty || { (($? > 128)) || exit 1; begun+=$rest; continue; }
   line=$begun$rest begun=
   case $line in
@@ -47,12 +48,13 @@ func TestRunOnTerminal(t *testing.T) {
 	p.WriteFile("program", terminalProgram)
 	const plain, grouped = "$RUN bash program\n", "$RUN timeout 600 bash program\n"
 	// Each dialogue alternates between keys and the output to wait for. The prompt shows the exit code.
+	// Bash can lose an interrupt while its trap runs, so a line is read between two of them.
 	dialogues := map[string][]string{
 		"read":                 {plain, "ready", "a\n", "read a", "end\n", "<7>"},
 		"read in a group":      {grouped, "ready", "a\n", "read a", "end\n", "<7>"},
 		"interrupt":            {plain, "ready", ctrlC, "<130>"},
 		"interrupt a group":    {grouped, "ready", ctrlC, "<130>"},
-		"interrupt once":       {"$RUN bash program counting\n", "ready", ctrlC, "INT 1", ctrlC, "INT 2", "end\n", "<7>"},
+		"interrupt once":       {"$RUN bash program counting\n", "ready", ctrlC, "INT 1", "a\n", "read a", ctrlC, "INT 2", "end\n", "<7>"},
 		"interrupt a script":   {"bash -c '$RUN bash program; exit 3'\n", "ready", ctrlC, "<130>"},
 		"quit a group":         {"$RUN timeout 600 sh -c 'echo re\"\"ady; exec cat'\n", "ready", ctrlBackslash, "<131>"},
 		"resize a group":       {grouped, "ready", "resize\n", "got WINCH", "end\n", "<7>"},
