@@ -47,7 +47,7 @@ type Account struct {
 }
 
 func (ps planSet) account(c *Customer, b Budget, now token.Date) Account {
-	a := Account{Customer: c, Plan: ps[b.Plan], Budget: b, open: ps.usage(&b)}
+	a := Account{Customer: c, Plan: ps.find(b.Plan), Budget: b, open: ps.usage(&b)}
 	ps.resolve(&a.Budget)
 	a.Budget.refill(now)
 	return a
@@ -55,7 +55,7 @@ func (ps planSet) account(c *Customer, b Budget, now token.Date) Account {
 
 // usage returns the month that the stored budget of a customer counts.
 func (ps planSet) usage(b *Budget) Usage {
-	return Usage{Month: MonthOf(b.RefillAt.Time()) - 1, Plan: ps[b.Plan].Name, Requests: b.Spent}
+	return Usage{Month: MonthOf(b.RefillAt.Time()) - 1, Plan: ps.find(b.Plan).Name, Requests: b.Spent}
 }
 
 // UsedPercent returns the spent share of the month's requests, rounded down. It is 0 without a limit.
@@ -110,7 +110,7 @@ func (t *Table) Account(id token.BudgetID, now token.Date) (a Account, ok bool) 
 func (t *Table) NumCustomers() int { return ordered.Len(t.customers) }
 
 // CustomerFootprint returns the estimated memory of the customers and plans, without their budgets.
-func (t *Table) CustomerFootprint() int { return ordered.Weight(t.customers) + len(t.plans)*planBytes }
+func (t *Table) CustomerFootprint() int { return ordered.Weight(t.customers) + t.NumPlans()*planBytes }
 
 func (t *Table) putCustomer(c Customer) {
 	t.customers = ordered.Put(t.customers, keyOf(c.ID), &c, customerBytes+footprint.Text(len(c.Name)))
@@ -164,7 +164,7 @@ func (t *Table) closeMonth(b *Budget, refillAt token.Date) {
 
 // markCustomerLow is MarkLow for the budget of a customer.
 func (t *Table) markCustomerLow(b *Budget) bool {
-	if !t.plans[b.Plan].IsLow(b.Spent) {
+	if !t.plans.find(b.Plan).IsLow(b.Spent) {
 		return false
 	}
 	c := *t.Customer(b.ID)
@@ -178,11 +178,9 @@ func (t *Table) markCustomerLow(b *Budget) bool {
 
 // keepCustomers takes the plans and customers of present. Those that only t has remain.
 func (t *Table) keepCustomers(present *Table) {
-	plans := planSet{}
-	for _, p := range slices.Concat(t.Plans(), present.Plans()) {
-		plans[planID(p.Name)] = p
+	for _, p := range present.Plans() {
+		t.plans = t.plans.with(p)
 	}
-	t.plans = plans
 	for _, c := range ordered.All(present.customers) {
 		kept, _ := present.Account(c.ID, 0)
 		merged, months := *c, kept.months()
@@ -217,7 +215,7 @@ func (t *Table) checkCustomers() error {
 			continue
 		}
 		c := t.Customer(b.ID)
-		if c == nil || t.plans[b.Plan] == nil || b.Parent != 0 || len(c.Closed) > KeptMonths {
+		if c == nil || t.plans.find(b.Plan) == nil || b.Parent != 0 || len(c.Closed) > KeptMonths {
 			return fmt.Errorf("the budget %s has no customer or no plan, lies in another one, or has too many months", b.ID)
 		}
 		next := t.plans.usage(b).Month

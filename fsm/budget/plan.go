@@ -5,10 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Bounds of plans.
@@ -62,28 +64,43 @@ func (p *Plan) Valid() bool {
 func (p *Plan) IsLow(spent uint64) bool { return isLow(spent, p.Requests, p.WarnPercent) }
 
 // planSet is immutable, like its plans.
-type planSet map[PlanID]*Plan
+type planSet struct{ byID ordered.Tree[*Plan] }
+
+func (id PlanID) key() string { return keyOf(token.BudgetID(id)) }
+
+// find returns the plan with that ID, or nil.
+func (ps planSet) find(id PlanID) *Plan {
+	var key [8]byte // unlike PlanID.key, this allocates nothing
+	binary.BigEndian.PutUint64(key[:], uint64(id))
+	return ordered.At(ps.byID, string(key[:]))
+}
+
+func (ps planSet) with(p *Plan) planSet {
+	return planSet{ordered.Put(ps.byID, planID(p.Name).key(), p, 0)}
+}
 
 // resolve gives the budget of a customer the limits of its plan. The budget does not store them, so
 // changing a plan is one write for any number of customers.
 func (ps planSet) resolve(b *Budget) {
 	if b.Plan != 0 {
-		p := ps[b.Plan]
+		p := ps.find(b.Plan)
 		b.Limits = Limits{Requests: p.Requests, Tokens: p.MaxKeys, Refill: Monthly}
 	}
 }
 
 func (ps planSet) sorted() []*Plan {
-	return slices.SortedFunc(maps.Values(ps), func(a, b *Plan) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(slices.Values(ordered.Values(ps.byID)), func(a, b *Plan) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
 }
 
 // Plan returns the plan with that name, or nil. It must not be modified.
-func (t *Table) Plan(name string) *Plan { return t.plans[planID(name)] }
+func (t *Table) Plan(name string) *Plan { return t.plans.find(planID(name)) }
 
 // PlanOf returns the plan of the customer that a chain belongs to, or nil. It must not be modified.
 func (t *Table) PlanOf(c Chain) *Plan {
 	if b := c.Customer(); b != nil {
-		return t.plans[b.Plan]
+		return t.plans.find(b.Plan)
 	}
 	return nil
 }
@@ -95,22 +112,17 @@ func (t *Table) Plans() []*Plan { return t.plans.sorted() }
 func (f Frozen) Plans() []*Plan { return f.plans.sorted() }
 
 // NumPlans returns the number of plans.
-func (t *Table) NumPlans() int { return len(t.plans) }
+func (t *Table) NumPlans() int { return ordered.Len(t.plans.byID) }
 
 // CustomersOn returns the number of customers that have the plan.
 func (t *Table) CustomersOn(plan string) int { return t.planCustomers[planID(plan)] }
 
 // PutPlan adds or replaces a valid plan.
-func (t *Table) PutPlan(p Plan) {
-	next := planSet{}
-	maps.Copy(next, t.plans)
-	next[planID(p.Name)], t.plans = &p, next
-}
+func (t *Table) PutPlan(p Plan) { t.plans = t.plans.with(&p) }
 
 // DeletePlan removes a plan without customers.
 func (t *Table) DeletePlan(name string) {
-	t.plans = maps.Clone(t.plans)
-	delete(t.plans, planID(name))
+	t.plans = planSet{ordered.Delete(t.plans.byID, planID(name).key())}
 	delete(t.planCustomers, planID(name))
 }
 

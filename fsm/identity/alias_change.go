@@ -110,6 +110,7 @@ func (s *Store) DeleteAlias(id ID, stamp Stamp) {
 // dropAlias takes the alias for a mount from e, together with the external groups of that mount: no
 // login could end those memberships any more. It does not change the store.
 func (s *Store) dropAlias(e *Entity, mount string) {
-	e.Aliases = packAliases(e.Aliases.except(mount))
+	before, after := e.Aliases.around(mount)
+	e.Aliases = before + after
 	e.groups = s.withExternalGroups(e.groups, mount, nil)
 }

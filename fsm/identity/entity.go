@@ -130,18 +130,23 @@ type Aliases string
 // aliasExtension starts the optional part of an alias.
 const aliasExtension = "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
+// alias reads the next alias of a list into a.
+func (d *decoder) alias(a *Alias) {
+	*a = Alias{
+		ID: d.id(), Mount: d.text(), Name: d.text(), Metadata: Pairs(d.text()), Custom: Pairs(d.text()),
+		MergedFrom: IDs(d.text()), Created: d.instant(), Updated: d.instant(),
+	}
+	if rest, extended := strings.CutPrefix(d.rest, aliasExtension); extended {
+		d.rest = rest
+		a.LoginCustom, a.reports = Pairs(d.text()), Pairs(d.text())
+	}
+}
+
 // All yields the aliases.
 func (as Aliases) All(yield func(Alias) bool) {
+	var a Alias
 	for d := (decoder{string(as)}); d.more(); {
-		a := Alias{
-			ID: d.id(), Mount: d.text(), Name: d.text(), Metadata: Pairs(d.text()), Custom: Pairs(d.text()),
-			MergedFrom: IDs(d.text()), Created: d.instant(), Updated: d.instant(),
-		}
-		if rest, extended := strings.CutPrefix(d.rest, aliasExtension); extended {
-			d.rest = rest
-			a.LoginCustom, a.reports = Pairs(d.text()), Pairs(d.text())
-		}
-		if !yield(a) {
+		if d.alias(&a); !yield(a) {
 			return
 		}
 	}
@@ -190,8 +195,22 @@ func packAliases(list []Alias) Aliases {
 }
 
 // with returns the list with a, instead of any other alias for its mount.
-func (as Aliases) with(a Alias) Aliases { return packAliases(append(as.except(a.Mount), a)) }
+func (as Aliases) with(a Alias) Aliases {
+	before, after := as.around(a.Mount)
+	return before + packAliases([]Alias{a}) + after
+}
 
-func (as Aliases) except(mount string) []Alias {
-	return slices.DeleteFunc(slices.Collect(as.All), func(a Alias) bool { return a.Mount == mount })
+// around returns the aliases that sort before a mount, and those that sort after it.
+func (as Aliases) around(mount string) (before, after Aliases) {
+	var a Alias
+	for d := (decoder{string(as)}); d.more(); {
+		start := len(as) - len(d.rest)
+		switch d.alias(&a); {
+		case a.Mount == mount:
+			return as[:start], Aliases(d.rest)
+		case a.Mount > mount:
+			return as[:start], as[start:]
+		}
+	}
+	return as, ""
 }

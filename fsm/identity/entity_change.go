@@ -115,6 +115,10 @@ func (s *Store) Merge(c *Merge, stamp Stamp) error {
 	if !ok {
 		return refusal.New(refusal.MergeTargetNotFound, c.To)
 	}
+	sum := mergedEntity{Entity: to, aliases: map[string]Alias{}}
+	for a := range to.Aliases.All {
+		sum.aliases[a.Mount] = a
+	}
 	sources := packIDs(slices.Clone(c.From))
 	for id := range sources.All {
 		from, ok := s.Entity(id)
@@ -124,47 +128,59 @@ func (s *Store) Merge(c *Merge, stamp Stamp) error {
 		case !ok:
 			return refusal.New(refusal.MergeSourceNotFound, id)
 		}
-		if err := s.absorb(&to, from, c.Keep, stamp); err != nil {
+		if err := s.absorb(&sum, from, c.Keep, stamp); err != nil {
 			return err
 		}
 	}
 	for id := range sources.All {
 		s.remove(id)
 	}
+	to = sum.Entity
+	aliases := make([]Alias, 0, len(sum.aliases))
+	for _, a := range sum.aliases { // order: packAliases sorts
+		aliases = append(aliases, a)
+	}
+	to.Aliases = packAliases(aliases)
+	to.Merged = to.Merged.with(sum.added...)
+	to.groups = packIDs(s.groups.keysWhere(to.groups, func(*Group) bool { return true }))
 	s.write(&to, stamp)
 	return nil
 }
 
+// mergedEntity is the target during a merge. Its lists are packed once, after the last source, and its
+// groups are in no order until then.
+type mergedEntity struct {
+	Entity
+	aliases map[string]Alias // by mount; they replace Entity.Aliases
+	added   []ID             // they join Entity.Merged
+}
+
 // absorb adds from to the entity to. It does not change the store.
-func (s *Store) absorb(to *Entity, from Entity, keep []ID, stamp Stamp) error {
-	owned := map[string]Alias{}
-	for a := range to.Aliases.All {
-		owned[a.Mount] = a
-	}
-	var moved []Alias
+func (s *Store) absorb(to *mergedEntity, from Entity, keep []ID, stamp Stamp) error {
 	for a := range from.Aliases.All {
-		own, clash := owned[a.Mount]
+		own, clash := to.aliases[a.Mount]
 		switch {
 		case clash && slices.Contains(keep, own.ID):
-			s.dropAlias(&from, a.Mount)
+			from.groups = s.withExternalGroups(from.groups, a.Mount, nil)
 			continue
 		case clash && !slices.Contains(keep, a.ID):
 			return refusal.New(refusal.MergeAliasClash, own.ID, a.ID, a.Mount)
 		case clash:
-			s.dropAlias(to, a.Mount)
+			to.groups = s.withExternalGroups(to.groups, a.Mount, nil)
 		}
 		a.MergedFrom, a.Updated = a.MergedFrom.with(from.ID), stamp.At
-		moved = append(moved, a)
+		to.aliases[a.Mount] = a
 	}
-	to.Aliases = packAliases(slices.AppendSeq(moved, to.Aliases.All))
-	to.Merged = to.Merged.with(append(slices.Collect(from.Merged.All), from.ID)...)
-	to.groups = packIDs(s.groups.keysWhere(to.groups+from.groups, func(*Group) bool { return true }))
+	to.added = append(slices.AppendSeq(to.added, from.Merged.All), from.ID)
+	to.groups += from.groups
 	to.Disabled, to.LastLogin = to.Disabled || from.Disabled, max(to.LastLogin, from.LastLogin)
-	return to.checkSize(stamp.Bounds())
+	return stamp.Bounds().checkEntitySize(len(to.aliases), to.Merged.Len()+len(to.added))
 }
 
-func (e *Entity) checkSize(b Bounds) error {
-	if e.Aliases.Len() > b.Aliases || e.Merged.Len() > b.Merged {
+func (e *Entity) checkSize(b Bounds) error { return b.checkEntitySize(e.Aliases.Len(), e.Merged.Len()) }
+
+func (b Bounds) checkEntitySize(aliases, merged int) error {
+	if aliases > b.Aliases || merged > b.Merged {
 		return refusal.New(refusal.EntityTooLarge, b.Aliases, b.Merged)
 	}
 	return nil

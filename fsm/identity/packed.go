@@ -100,8 +100,13 @@ func (s IDs) All(yield func(ID) bool) {
 
 // Has reports whether id is in the set.
 func (s IDs) Has(id ID) bool {
-	_, found := sort.Find(s.Len(), func(i int) int { return id.Compare(new(decoder{string(s[i*len(id):])}).id()) })
+	_, found := s.search(id)
 	return found
+}
+
+// search returns the position that id has in the set, or would have.
+func (s IDs) search(id ID) (i int, found bool) {
+	return sort.Find(s.Len(), func(i int) int { return id.Compare(new(decoder{string(s[i*len(id):])}).id()) })
 }
 
 // Strings returns the IDs as UUIDs, nil if there are none.
@@ -112,7 +117,23 @@ func (s IDs) Strings() (texts []string) {
 	return texts
 }
 
-func (s IDs) with(ids ...ID) IDs { return packIDs(append(slices.Collect(s.All), ids...)) }
+// with returns the union of the set and ids.
+func (s IDs) with(ids ...ID) IDs {
+	var b strings.Builder
+	b.Grow(len(s) + len(ids)*len(ID{}))
+	for id := range packIDs(slices.Clone(ids)).All {
+		if i, found := s.search(id); !found {
+			b.WriteString(string(s[:i*len(id)]))
+			b.Write(id[:])
+			s = s[i*len(id):]
+		}
+	}
+	b.WriteString(string(s))
+	return IDs(b.String())
+}
+
+// isWellFormed reports whether the IDs are complete, distinct and in order.
+func (s IDs) isWellFormed() bool { return packIDs(slices.Collect(s.All)) == s }
 
 func appendText[T ~string](b []byte, s T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)

@@ -39,10 +39,11 @@ func (s *Store) LeaveUnclaimed(e *Entity, c *Claim) {
 // Within returns e with only the accounts and memberships that another version of it has too, and disabled if
 // either is.
 func (e Entity) Within(other *Entity) Entity {
-	e.Aliases = packAliases(slices.DeleteFunc(slices.Collect(e.Aliases.All), func(a Alias) bool {
-		_, kept := other.Aliases.WithID(a.ID)
-		return !kept
-	}))
+	kept := map[ID]bool{}
+	for a := range other.Aliases.All {
+		kept[a.ID] = true
+	}
+	e.Aliases = packAliases(slices.DeleteFunc(slices.Collect(e.Aliases.All), func(a Alias) bool { return !kept[a.ID] }))
 	e.groups, e.Disabled = e.groups.common(other.groups), e.Disabled || other.Disabled
 	e.Implicit = e.Implicit && other.Implicit
 	return e

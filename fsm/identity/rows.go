@@ -74,8 +74,8 @@ func (s *Store) RestoreEntity(row EntityRow) error {
 func (e *Entity) isWellFormed() bool {
 	aliases := slices.Collect(e.Aliases.All)
 	mounts := len(slices.CompactFunc(slices.Clone(aliases), func(a, b Alias) bool { return a.Mount == b.Mount }))
-	return mounts == len(aliases) && packAliases(aliases) == e.Aliases && e.groups.with() == e.groups &&
-		e.Merged.with() == e.Merged
+	return mounts == len(aliases) && packAliases(aliases) == e.Aliases && e.groups.isWellFormed() &&
+		e.Merged.isWellFormed()
 }
 
 // canAdd reports whether none of the keys of an entity is in use.

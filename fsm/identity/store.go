@@ -13,6 +13,8 @@ import (
 type Store struct {
 	records recordTable
 	index   index
+	// aliasOffsets has an entry for each entity with a long list of aliases.
+	aliasOffsets map[slot]aliasOffsets
 	// seed is random, like that of a Go map, so that nobody can choose names that collide. It affects
 	// only positions in the index, which are not observable.
 	seed        maphash.Seed
@@ -27,7 +29,9 @@ type Store struct {
 }
 
 // NewStore returns an empty Store.
-func NewStore() *Store { return &Store{seed: maphash.MakeSeed(), groups: newGroupTable()} }
+func NewStore() *Store {
+	return &Store{seed: maphash.MakeSeed(), groups: newGroupTable(), aliasOffsets: map[slot]aliasOffsets{}}
+}
 
 // Stamp is the time of a write, and the authorisation epoch that begins with it.
 type Stamp struct {
@@ -57,6 +61,7 @@ func (s *Store) hashAlias(mount, name string) uint64 {
 
 // appendHashes appends the hashes of all keys of an entity.
 func (s *Store) appendHashes(hashes []uint64, e *Entity) []uint64 {
+	hashes = slices.Grow(hashes, 2+e.Merged.Len())
 	hashes = append(hashes, s.hashID(e.ID), s.hashName(e.Name))
 	for id := range e.Merged.All {
 		hashes = append(hashes, s.hashID(id))
@@ -80,9 +85,9 @@ func (s *Store) findID(id ID) (e Entity, at slot) {
 }
 
 // findKey returns the entity with a key of that hash which match accepts.
-func (s *Store) findKey(hash uint64, match func(Entity) bool) (Entity, bool) {
+func (s *Store) findKey(hash uint64, match func(slot, Entity) bool) (Entity, bool) {
 	var e Entity
-	if s.index.find(hash, func(i slot) bool { e = s.records.at(i).entity(); return match(e) }) == 0 {
+	if s.index.find(hash, func(i slot) bool { e = s.records.at(i).entity(); return match(i, e) }) == 0 {
 		return Entity{}, false
 	}
 	return e, true
@@ -109,21 +114,21 @@ func (s *Store) OfToken(entityID string) (Entity, bool) {
 // EntityByName returns the entity with that name, in any case.
 func (s *Store) EntityByName(name string) (Entity, bool) {
 	name = fold(name)
-	return s.findKey(s.hashName(name), func(e Entity) bool { return fold(e.Name) == name })
+	return s.findKey(s.hashName(name), func(_ slot, e Entity) bool { return fold(e.Name) == name })
 }
 
 // EntityByAlias returns the entity that has that name at the mount with that accessor.
 func (s *Store) EntityByAlias(mount, name string) (Entity, bool) {
 	name = aliasKey(mount, name)
-	return s.findKey(s.hashAlias(mount, name), func(e Entity) bool {
-		a, ok := e.Aliases.On(mount)
+	return s.findKey(s.hashAlias(mount, name), func(at slot, e Entity) bool {
+		a, ok := s.aliasOn(at, e.Aliases, mount)
 		return ok && aliasKey(mount, a.Name) == name
 	})
 }
 
 // EntityByAliasID returns the entity that has the alias with that ID.
 func (s *Store) EntityByAliasID(id ID) (Entity, bool) {
-	return s.findKey(s.hashID(id), func(e Entity) bool {
+	return s.findKey(s.hashID(id), func(_ slot, e Entity) bool {
 		_, ok := e.Aliases.WithID(id)
 		return ok
 	})
@@ -152,9 +157,8 @@ func (s *Store) put(e *Entity) {
 		before = s.appendHashes(before, &old)
 		s.countEntity(old.Name, entityFootprint(s.records.at(at), len(before), &old), -1)
 	}
-	if !slices.Equal(before, after) {
-		s.reindex(at, before, after)
-	}
+	s.reindex(at, before, after)
+	s.setAliasOffsets(at, e.Aliases)
 	s.groups.moveMember(at, old.groups, e.groups)
 	s.scratch = e.encode(s.scratch[:0])
 	s.records.set(at, record{string(s.scratch), e.LastLogin})
@@ -167,6 +171,7 @@ func (s *Store) remove(id ID) {
 	hashes := s.appendHashes(nil, &e)
 	s.countEntity(e.Name, entityFootprint(s.records.at(at), len(hashes), &e), -1)
 	s.reindex(at, hashes, nil)
+	s.setAliasOffsets(at, "")
 	s.groups.moveMember(at, e.groups, "")
 	s.records.release(at)
 	s.byNamespace.remove(e.Name, id)
@@ -178,7 +183,14 @@ func (s *Store) countEntity(name string, bytes, sign int) {
 	s.byNamespace.charge(name, bytes, sign)
 }
 
+// reindex replaces the entries of a slot. It leaves those alone with which both lists start or end.
 func (s *Store) reindex(at slot, before, after []uint64) {
+	for len(before) > 0 && len(after) > 0 && before[0] == after[0] {
+		before, after = before[1:], after[1:]
+	}
+	for len(before) > 0 && len(after) > 0 && before[len(before)-1] == after[len(after)-1] {
+		before, after = before[:len(before)-1], after[:len(after)-1]
+	}
 	for _, hash := range before {
 		s.index.remove(hash, at)
 	}

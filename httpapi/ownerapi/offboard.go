@@ -56,8 +56,9 @@ func warnOfEarlierTokens(rq *request.Context, e *identity.Entity) error {
 		var mt mount.Mount
 		var derives bool
 		rq.Scope().View(func(v fsm.ScopeView) {
-			mt, _ = v.MountTable().ByAccessor(a.Mount)
-			derives = v.Identities().DerivesIDs(a.Mount)
+			if derives = v.Identities().DerivesIDs(a.Mount); derives {
+				mt, _ = v.MountTable().ByAccessor(a.Mount)
+			}
 		})
 		if !derives || mt.Type != "ldap" && mt.Type != "github" {
 			continue

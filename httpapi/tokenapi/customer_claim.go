@@ -52,7 +52,7 @@ func (d *tokenDraft) withholdCustomer(creator request.Profile) (_ request.Profil
 	}
 	d.rq.Scope().View(func(v fsm.ScopeView) {
 		budgets := fsm.AcrossNamespaces(v).TokenBudgets()
-		withheld = v.Enforces(fsm.SwitchCustomerNames) && len(budgets.Plans()) > 0 &&
+		withheld = v.Enforces(fsm.SwitchCustomerNames) && budgets.NumPlans() > 0 &&
 			budgets.Chain(d.rq.Caller.Budget, 0).Customer() == nil
 	})
 	if withheld {

@@ -95,6 +95,14 @@ func (v TokenBudgets) Plans() []*budget.Plan {
 	return copyOf(v.of.Plans())
 }
 
+// NumPlans returns the number of plans.
+func (v TokenBudgets) NumPlans() int {
+	if !seesRoot(v.in) {
+		return 0
+	}
+	return v.of.Table.NumPlans()
+}
+
 // Spent returns the units that requests have spent since the machine was made or restored.
 func (v TokenBudgets) Spent() uint64 {
 	if !seesRoot(v.in) {

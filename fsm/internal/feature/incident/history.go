@@ -126,7 +126,7 @@ func recordMove(m *core.Machine, mt mount.Mount, to string) {
 func recordDepartures(m *core.Machine, before *identity.Entity) {
 	id := before.ID.String()
 	now, stored := m.Identities().OfToken(id)
-	deletion := Change{Entities: append([]string{id}, before.Merged.Strings()...), Deleted: true}
+	deletion := Change{Deleted: true}
 	for a := range before.Aliases.All {
 		account := FormerAccount{a.Mount, a.Name}
 		if !stored {
@@ -136,6 +136,7 @@ func recordDepartures(m *core.Machine, before *identity.Entity) {
 		}
 	}
 	if len(deletion.Accounts) > 0 {
+		deletion.Entities = append([]string{id}, before.Merged.Strings()...)
 		HistoryOf(m).record(m, before.Name, deletion)
 	}
 }
