@@ -67,7 +67,11 @@ type Issuers struct {
 // response without a body stays one.
 func WarnOfDependents(rq *engine.Request, before, after Issuers, rs *engine.Response) *engine.Response {
 	what := "A certificate authority has ended. "
-	affected := slices.DeleteFunc(slices.Clone(before.All), func(i string) bool { return slices.Contains(after.All, i) })
+	remains := map[string]bool{}
+	for _, i := range after.All {
+		remains[i] = true
+	}
+	affected := slices.DeleteFunc(slices.Clone(before.All), func(i string) bool { return remains[i] })
 	if len(affected) == 0 && before.Default != "" && before.Default != after.Default {
 		what, affected = "Clients must keep trusting the previous default issuer. ", []string{before.Default}
 	}

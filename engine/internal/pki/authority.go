@@ -140,7 +140,7 @@ func (a *authority) keyFor(public []byte) *key {
 // issuerOf returns an issuer that has signed c, or nil.
 func (a *authority) issuerOf(c *x509.Certificate) *issuer {
 	// Many issuers may share a subject. The key IDs save a check of the signature for each.
-	isLikely := func(i *issuer) bool { return i.cert == c || bytes.Equal(i.cert.SubjectKeyId, c.AuthorityKeyId) }
+	isLikely := func(i *issuer) bool { return bytes.Equal(i.cert.SubjectKeyId, c.AuthorityKeyId) }
 	if i := find(a.Issuers, func(i *issuer) bool { return isLikely(i) && i.hasSigned(c) }); i != nil {
 		return i
 	}
@@ -217,7 +217,7 @@ func (a *authority) addKey(rq *engine.Request, private crypto.Signer, name strin
 	return k, true, nil
 }
 
-// addIssuer stores a CA certificate, unless the mount has it already.
+// addIssuer stores a CA certificate, unless the mount has it already. findParents must follow.
 func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name string) (i *issuer, added bool, err error) {
 	if i := find(a.Issuers, func(i *issuer) bool { return i.cert.Equal(c) }); i != nil {
 		return i, false, nil
@@ -241,14 +241,6 @@ func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name stri
 	}
 	i.dropImpossibleUsages()
 	a.Issuers = append(a.Issuers, i)
-	if parent := a.issuerOf(c); parent != nil {
-		i.SignedBy = parent.signer
-	}
-	for _, child := range a.Issuers {
-		if child.SignedBy == "" && i.hasSigned(child.cert) {
-			child.SignedBy = i.signer
-		}
-	}
 	a.offerAsDefault(i)
 	return i, true, nil
 }

@@ -153,7 +153,7 @@ func (e *Engine) generateRoot(fallbackName string) changeHandler {
 		if name == "" && a.findIssuer(fallbackName) == nil {
 			name = fallbackName
 		}
-		rs, err := d.finishRoot(rq, name)
+		rs, err := d.finishRoot(ctx, rq, name)
 		if err == nil && isExported(rq) {
 			err = d.format.addPrivateKey(rs.Data, "certificate", private)
 		}
@@ -162,12 +162,16 @@ func (e *Engine) generateRoot(fallbackName string) changeHandler {
 }
 
 // finishRoot makes a signed root an issuer.
-func (d *draft) finishRoot(rq *engine.Request, name string) (*engine.Response, error) {
+func (d *draft) finishRoot(ctx context.Context, rq *engine.Request, name string) (*engine.Response, error) {
 	signed, err := d.parse()
 	if err != nil {
 		return nil, err
 	}
+	earlier := len(d.authority.Issuers)
 	if d.issuer, _, err = d.authority.addIssuer(rq, signed, name); err != nil {
+		return nil, err
+	}
+	if err := d.authority.findParents(ctx, earlier); err != nil {
 		return nil, err
 	}
 	rs, err := d.finishCA(rq)

@@ -88,10 +88,8 @@ func (a *authority) addBundle(ctx context.Context, rq *engine.Request, b bundle)
 		}
 		keys[added] = append(keys[added], k.ID)
 	}
+	earlier := len(a.Issuers)
 	for _, c := range b.certificates {
-		if ctx.Err() != nil { // the search for the parents can check many signatures
-			return nil, engine.Unreachable("the import needs too long, and nothing was done: send fewer certificates at once")
-		}
 		i, added, err := a.addIssuer(rq, c, "")
 		if err != nil {
 			return nil, err
@@ -99,6 +97,9 @@ func (a *authority) addBundle(ctx context.Context, rq *engine.Request, b bundle)
 		if _, repeated := mapping[i.ID]; !repeated {
 			issuers[added], mapping[i.ID] = append(issuers[added], i.ID), i.keyID()
 		}
+	}
+	if err := a.findParents(ctx, earlier); err != nil {
+		return nil, err
 	}
 	rs := &engine.Response{Data: map[string]any{
 		"imported_keys": keys[true], "existing_keys": keys[false],

@@ -1,6 +1,8 @@
 package pki
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -58,4 +60,59 @@ func TestBundleWithManyIssuers(t *testing.T) {
 	if len(imported) != count {
 		t.Errorf("got %d issuers, want %d", len(imported), count)
 	}
+}
+
+// namesakes returns CA certificates with one subject and different keys. parentOf gives the number of the
+// key that signs each; the key with the number count has no certificate. keyID names a key.
+func namesakes(m testMount, count int, parentOf func(int) int, keyID func(int) []byte) (pems []string) {
+	var keys []*ecdsa.PrivateKey
+	for range count + 1 {
+		keys = append(keys, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)))
+	}
+	for i := range count {
+		ca := &x509.Certificate{
+			SerialNumber: big.NewInt(int64(i + 1)), Subject: pkix.Name{CommonName: "Site"},
+			NotAfter: m.Now.Time().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
+			SubjectKeyId: fmt.Append(nil, i), AuthorityKeyId: keyID(parentOf(i)),
+		}
+		der := must(x509.CreateCertificate(rand.Reader, ca, ca, keys[i].Public(), keys[parentOf(i)]))
+		pems = append(pems, toPEM(pemCertificate, der))
+	}
+	return pems
+}
+
+func rightKeyID(key int) []byte { return fmt.Append(nil, key) }
+
+// A search that checks each pair of 200 issuers is refused at maxFailedChecks.
+func TestParentsAreFoundAmongIssuersWithOneSubject(t *testing.T) {
+	for name, c := range map[string]struct {
+		count, perBundle int
+		keyID            func(int) []byte
+	}{
+		"children first in one bundle":  {200, 200, rightKeyID},
+		"children first, one at a time": {5, 1, rightKeyID},
+		"wrong key IDs":                 {6, 2, func(int) []byte { return []byte("0") }},
+		"no key IDs":                    {6, 2, func(int) []byte { return nil }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMount(t)
+			pems := namesakes(m, c.count, func(i int) int { return min(i+1, c.count-1) }, c.keyID)
+			var ids []issuerID
+			for part := range slices.Chunk(pems, c.perBundle) {
+				answer := m.Write("issuers/import/cert", values{"pem_bundle": strings.Join(part, "")})
+				ids = append(ids, answer["imported_issuers"].([]issuerID)...)
+			}
+			if got := m.Must(engine.Read, "issuer/"+string(ids[0]), nil)["ca_chain"].([]string); !slices.Equal(got, pems) {
+				t.Errorf("got a chain of %d, want all %d certificates in order", len(got), len(pems))
+			}
+		})
+	}
+}
+
+func TestSearchForMissingParentsIsBounded(t *testing.T) {
+	m := newMount(t)
+	const count = 101
+	pems := namesakes(m, count, func(int) int { return count }, rightKeyID)
+	m.Refused(fsm.Invalid, "may check 10000 signatures in vain", engine.Write, "issuers/import/cert",
+		values{"pem_bundle": strings.Join(pems, "")})
 }

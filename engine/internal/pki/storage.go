@@ -107,13 +107,17 @@ func loadAuthority(tx *engine.Tx) (a *authority, err error) {
 	// After a restore, a name can occur twice. It then means the older one, as it did in the snapshot.
 	slices.SortStableFunc(a.Keys, func(x, y *key) int { return cmp.Compare(x.Added, y.Added) })
 	slices.SortStableFunc(a.Issuers, func(x, y *issuer) int { return cmp.Compare(x.Added, y.Added) })
+	keys := map[string]*key{}
+	for _, k := range a.Keys {
+		keys[string(k.Public)] = k
+	}
 	for _, i := range a.Issuers {
 		cert, err := x509.ParseCertificate(i.DER)
 		if err != nil {
 			return nil, fmt.Errorf("decoding issuer %s: %w", i.ID, err)
 		}
 		i.setCertificate(cert)
-		i.key = a.keyFor(cert.RawSubjectPublicKeyInfo)
+		i.key = keys[string(cert.RawSubjectPublicKeyInfo)]
 		if err := i.loadRevocation(tx); err != nil {
 			return nil, err
 		}
