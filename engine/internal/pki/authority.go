@@ -38,6 +38,8 @@ type authority struct {
 
 	// loaded is when this node has read the authority, and so is not before its last change.
 	loaded token.Instant
+	// bySigner holds the Issuers of each signer, the oldest first.
+	bySigner map[signerID][]*issuer
 }
 
 type (
@@ -80,7 +82,11 @@ type key struct {
 
 func (i *issuer) setCertificate(c *x509.Certificate) {
 	i.DER, i.cert, i.pem = c.Raw, c, toPEM(pemCertificate, c.Raw)
-	i.signer = signerID(idOf(c.RawSubject, c.RawSubjectPublicKeyInfo))
+	i.signer = signerOf(c)
+}
+
+func signerOf(c *x509.Certificate) signerID {
+	return signerID(idOf(c.RawSubject, c.RawSubjectPublicKeyInfo))
 }
 
 // idOf derives an ID in the form of a UUID from DER values. An issuer that is deleted and imported
@@ -165,15 +171,15 @@ func (a *authority) chain(of *issuer) []*issuer {
 		}
 		return chain
 	}
-	var parents []signerID
+	parents := map[signerID]bool{}
 	for n := 0; n < len(chain); n++ {
 		parent := chain[n].SignedBy
-		if slices.Contains(parents, parent) {
+		if parents[parent] {
 			continue
 		}
-		parents = append(parents, parent)
-		for _, i := range a.Issuers {
-			if i.signer == parent && i.RevokedAt == 0 && i != of {
+		parents[parent] = true
+		for _, i := range a.bySigner[parent] {
+			if i.RevokedAt == 0 && i != of {
 				chain = append(chain, i)
 			}
 		}
@@ -219,7 +225,8 @@ func (a *authority) addKey(rq *engine.Request, private crypto.Signer, name strin
 
 // addIssuer stores a CA certificate, unless the mount has it already. findParents must follow.
 func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name string) (i *issuer, added bool, err error) {
-	if i := find(a.Issuers, func(i *issuer) bool { return i.cert.Equal(c) }); i != nil {
+	siblings := a.bySigner[signerOf(c)]
+	if i := find(siblings, func(i *issuer) bool { return i.cert.Equal(c) }); i != nil {
 		return i, false, nil
 	}
 	if len(a.Issuers) >= maxIssuers {
@@ -233,7 +240,8 @@ func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name stri
 		return nil, false, err
 	}
 	i.setCertificate(c)
-	if i.ID, i.Name = issuerID(i.signer), name; a.findIssuer(string(i.ID)) != nil {
+	i.ID, i.Name = issuerID(i.signer), name
+	if find(siblings, func(other *issuer) bool { return other.ID == i.ID }) != nil {
 		i.ID = issuerID(idOf(c.Raw))
 	}
 	if err := i.loadRevocation(rq.Storage); err != nil {
@@ -241,6 +249,7 @@ func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name stri
 	}
 	i.dropImpossibleUsages()
 	a.Issuers = append(a.Issuers, i)
+	a.bySigner[i.signer] = append(siblings, i)
 	a.offerAsDefault(i)
 	return i, true, nil
 }

@@ -69,7 +69,7 @@ func (a *authority) workingIssuers() (working certlife.Issuers) {
 // warnOfRevokedChain warns if any mount has revoked the issuer of a draft or a CA above it. A refusal
 // would also stop the clients that check no revocations, before the mount has a new issuer.
 func (e *Engine) warnOfRevokedChain(rq *engine.Request, d *draft) {
-	if i := e.revokedAncestor(rq, d.authority, d.issuer, nil); i != nil {
+	if i := e.revokedAncestor(rq, d.authority, d.issuer, map[signerID]bool{}); i != nil {
 		d.warn("The CA %.100q in the chain of this certificate is revoked, so clients that check revocations "+
 			"refuse the certificate. The mount needs a new issuer.", i.cert.Subject)
 	}
@@ -77,11 +77,11 @@ func (e *Engine) warnOfRevokedChain(rq *engine.Request, d *draft) {
 
 // revokedAncestor returns the issuer i of a, or a CA above it, if that is revoked. below are the
 // signers that have led to i.
-func (e *Engine) revokedAncestor(rq *engine.Request, a *authority, i *issuer, below []signerID) *issuer {
+func (e *Engine) revokedAncestor(rq *engine.Request, a *authority, i *issuer, below map[signerID]bool) *issuer {
 	if i == nil || i.RevokedAt != 0 {
 		return i
 	}
-	if i.isRoot() || slices.Contains(below, i.signer) {
+	if i.isRoot() || below[i.signer] {
 		return nil
 	}
 	serial, parent := engine.SerialOf(i.cert.SerialNumber), a.issuerFor(i.SignedBy)
@@ -100,13 +100,14 @@ func (e *Engine) revokedAncestor(rq *engine.Request, a *authority, i *issuer, be
 			}
 		}
 	}
-	return e.revokedAncestor(rq, a, parent, append(below, i.signer))
+	below[i.signer] = true
+	return e.revokedAncestor(rq, a, parent, below)
 }
 
 // issuerFor returns the newest issuer of a signer, preferring those that are not revoked, or nil.
 func (a *authority) issuerFor(signer signerID) (best *issuer) {
-	for _, i := range a.Issuers {
-		if i.signer == signer && (best == nil || i.RevokedAt == 0) {
+	for _, i := range a.bySigner[signer] {
+		if best == nil || i.RevokedAt == 0 {
 			best = i
 		}
 	}

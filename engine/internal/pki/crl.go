@@ -96,10 +96,10 @@ func rotateCRLs(context.Context, *authority, *engine.Request) (*engine.Response,
 
 // crlWarnings tells why the revocations of a signer reach no CRL, if that is so.
 func (a *authority) crlWarnings(signer signerID) []string {
-	i := find(a.Issuers, func(i *issuer) bool { return i.signer == signer && i.key != nil })
+	i := find(a.bySigner[signer], func(i *issuer) bool { return i.key != nil })
 	var reason string
 	switch {
-	case find(a.Issuers, func(i *issuer) bool { return i.signer == signer && i.can(usageCRL) }) != nil:
+	case find(a.bySigner[signer], func(i *issuer) bool { return i.can(usageCRL) }) != nil:
 		return nil
 	case i == nil:
 		reason = "the mount lacks the issuer or its private key"

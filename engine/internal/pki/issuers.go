@@ -248,9 +248,12 @@ func deleteIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.
 	i := a.findIssuer(rq.Text("issuer_ref"))
 	if i == nil {
 		deleteMissing(rq, issuerPrefix, rq.Text("issuer_ref"))
+		return nil, nil
 	}
-	a.Issuers = slices.DeleteFunc(a.Issuers, func(other *issuer) bool { return other == i })
-	if i == nil || i.ID != a.DefaultIssuer {
+	isDeleted := func(other *issuer) bool { return other == i }
+	a.Issuers = slices.DeleteFunc(a.Issuers, isDeleted)
+	a.bySigner[i.signer] = slices.DeleteFunc(a.bySigner[i.signer], isDeleted)
+	if i.ID != a.DefaultIssuer {
 		return nil, nil
 	}
 	a.DefaultIssuer = ""
@@ -261,6 +264,7 @@ func deleteAllIssuers(_ context.Context, a *authority, rq *engine.Request) (*eng
 	rq.Storage.DeletePrefix(issuerPrefix) // for the reason in deleteMissing
 	rq.Storage.DeletePrefix(keyPrefix)
 	a.Issuers, a.Keys, a.DefaultIssuer, a.DefaultKey = nil, nil, "", ""
+	clear(a.bySigner)
 	return &engine.Response{Warnings: []string{"All issuers and keys of the mount are deleted."}}, nil
 }
 

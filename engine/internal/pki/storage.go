@@ -91,7 +91,7 @@ func changing(h changeHandler) engine.Handler {
 }
 
 func loadAuthority(tx *engine.Tx) (a *authority, err error) {
-	a = &authority{}
+	a = &authority{bySigner: map[signerID][]*issuer{}}
 	if err := assign(&a.CRL, defaultsOf(crlSchema)); err != nil {
 		return nil, err
 	}
@@ -117,6 +117,7 @@ func loadAuthority(tx *engine.Tx) (a *authority, err error) {
 			return nil, fmt.Errorf("decoding issuer %s: %w", i.ID, err)
 		}
 		i.setCertificate(cert)
+		a.bySigner[i.signer] = append(a.bySigner[i.signer], i)
 		i.key = keys[string(cert.RawSubjectPublicKeyInfo)]
 		if err := i.loadRevocation(tx); err != nil {
 			return nil, err

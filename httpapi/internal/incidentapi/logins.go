@@ -83,12 +83,16 @@ func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all
 	var paths []string
 	enabled := map[string]bool{} // by UUID
 	rq.Cluster().View(func(v fsm.ClusterView) {
+		recording := map[string]string{} // paths by accessor
 		for _, mt := range v.MountTable().All() {
 			enabled[mt.UUID] = true
+			if mt.Type == "userpass" || mt.Type == "ldap" {
+				recording[mt.Accessor] = mt.Path
+			}
 		}
 		for a := range e.Aliases.All {
-			if mt, _ := v.MountTable().ByAccessor(a.Mount); mt.Type == "userpass" || mt.Type == "ldap" {
-				paths = append(paths, mt.Path+"login/"+a.Name)
+			if path, records := recording[a.Mount]; records {
+				paths = append(paths, path+"login/"+a.Name)
 			}
 		}
 	})
