@@ -19,7 +19,7 @@ type helpGroup struct {
 var helpGroups = map[string][]helpGroup{
 	"": {
 		{"Tokens", []string{"token", "login", "unwrap", "print", "events"}},
-		{"Access", []string{"policy", "auth", "identity", "mfa", "namespace"}},
+		{"Access", []string{"policy", "auth", "identity", "mfa", "access", "namespace"}},
 		{"Customers and limits", []string{"customer", "quota"}},
 		{"Secrets and certificates", []string{"kv", "secrets", "lease", "transit", "certificate", "pki", "ssh", "plugin"}},
 		{"Applications", []string{"run", "agent", "proxy"}},

@@ -112,6 +112,7 @@ type commandTable map[string]func(*process.Env) *cobra.Command
 
 func topLevelCommands() commandTable {
 	return commandTable{
+		"access":      newAccessGroup,
 		"agent":       newAgent,
 		"audit":       newAuditGroup,
 		"auth":        newAuthGroup,

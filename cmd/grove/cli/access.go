@@ -1,0 +1,12 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+func newAccessGroup(env *process.Env) *cobra.Command {
+	commands := []*cobra.Command{}
+	return group("access", "Review access, and ask for or approve it", commands...)
+}
