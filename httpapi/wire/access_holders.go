@@ -1,0 +1,63 @@
+package wire
+
+import "time"
+
+// AccessHoldersPath is the route that tells who can reach a path, or who has a policy.
+const AccessHoldersPath = "sys/grove/access/holders"
+
+// The kinds of holders, in the order of an answer.
+const (
+	HolderGroup     = "group"
+	HolderEntity    = "entity"
+	HolderLoginRole = "login_role" // a role, user or group of a login method
+	HolderTokenRole = "token_role"
+	HolderOffer     = "offer"
+	HolderToken     = "token"
+)
+
+// The values of AccessHolder.When.
+const (
+	AccessNow           = "now"
+	AccessAfterLogin    = "after_login"
+	AccessAfterApproval = "after_approval"
+	AccessByOwnGrant    = "can_grant_itself"
+)
+
+// AccessHolders is one page of the answer at AccessHoldersPath.
+type AccessHolders struct {
+	Path       string         `json:"path"` // as policies see it
+	Policy     string         `json:"policy"`
+	Capability string         `json:"capability"`
+	Index      uint64         `json:"index"` // 0 outside of the root namespace
+	Time       time.Time      `json:"time"`
+	Holders    []AccessHolder `json:"holders"`
+	// Next is "" on the last page. Any other page may be short or empty.
+	Next string `json:"next"`
+	// Changed reports that policies or identities have changed since the first page.
+	Changed bool `json:"changed"`
+	// Unseen describes the holders that a review cannot list.
+	Unseen []string `json:"unseen"`
+}
+
+// AccessHolder is a group, an entity, a role, an offer or a token that can reach a path, or has a policy.
+type AccessHolder struct {
+	Kind string `json:"kind"`
+	// ID is that of a group or an entity, the API path of a role or an offer, or an accessor.
+	ID           string        `json:"id"`
+	Name         string        `json:"name"`
+	Namespace    string        `json:"namespace"` // below that of the request
+	EntityID     string        `json:"entity_id"`
+	EntityName   string        `json:"entity_name"`
+	When         string        `json:"when"`
+	Capabilities []string      `json:"capabilities"`
+	Grants       []AccessGrant `json:"grants"`
+	Conditions   []string      `json:"conditions"`
+}
+
+// AccessGrant is a policy that gives a holder its access.
+type AccessGrant struct {
+	Policy string `json:"policy"`
+	Group  string `json:"group"` // "" unless the policy comes from a group
+	Via    string `json:"via"`   // the path of the account or the offer that gives an entity the policy
+	Rule   string `json:"rule"`  // the pattern, if the caller may read the policy
+}
