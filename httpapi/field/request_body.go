@@ -91,12 +91,21 @@ const maxPresized = 8 << 10
 
 // readSized is io.ReadAll with one allocation for a small body.
 func readSized(r io.Reader, length int64) ([]byte, error) {
-	if length < bytes.MinRead || length > maxPresized {
+	if length <= 0 || length > maxPresized {
 		return io.ReadAll(r)
 	}
-	buffer := bytes.NewBuffer(make([]byte, 0, length+bytes.MinRead))
-	_, err := buffer.ReadFrom(r)
-	return buffer.Bytes(), err
+	b := make([]byte, 0, length+1) // the extra byte leaves room for the read that finds the end
+	for len(b) < cap(b) {
+		n, err := r.Read(b[len(b):cap(b)])
+		b = b[:len(b)+n]
+		if err == io.EOF {
+			return b, nil
+		} else if err != nil {
+			return b, err
+		}
+	}
+	rest, err := io.ReadAll(r) // the body is longer than declared
+	return append(b, rest...), err
 }
 
 // isForm reports whether a body has the form content type and does not look like JSON. The second

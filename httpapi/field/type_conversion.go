@@ -168,6 +168,10 @@ func ParseDuration(s string) (time.Duration, error) {
 	if s == "" {
 		return 0, nil
 	}
+	switch s[len(s)-1] {
+	case 's', 'm', 'h': // ParseInt would allocate an error
+		return time.ParseDuration(s)
+	}
 	if n, err := strconv.ParseInt(PlainInteger(s), 10, 64); err == nil {
 		return multiplyDuration(n, time.Second)
 	}

@@ -235,16 +235,24 @@ func readNewLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 	return nil
 }
 
+// askedBudget returns the budget that a creation asks for, or zero.
+func askedBudget(rq *request.Context) (budget.Limits, error) {
+	if !mayAskForBudget(rq) {
+		return budget.Limits{}, nil
+	}
+	var asked budget.Limits
+	err := readNewLimits(rq, createBudgetPrefix, &asked)
+	return asked, err
+}
+
 // chooseBudgets decides the budgets of the new token. The token stays in the budget of its creator. A
 // budget of the role is nested inside the creator's, and a budget that the request asks for inside
 // both.
 func (d *tokenDraft) chooseBudgets() error {
 	rq := d.rq
-	var asked budget.Limits
-	if mayAskForBudget(rq) {
-		if err := readNewLimits(rq, createBudgetPrefix, &asked); err != nil {
-			return err
-		}
+	asked, err := askedBudget(rq)
+	if err != nil {
+		return err
 	}
 	if d.role != nil && !d.role.Budget.IsZero() {
 		d.budgets = append(d.budgets, d.role.Budget)

@@ -3,7 +3,6 @@ package tokenapi
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -343,7 +342,7 @@ func withoutLiveToken(rq *request.Context, name string) string {
 func (d *tokenDraft) applyNames() error {
 	rq, rec := d.rq, &d.rec
 	if meta := rq.Fields.Pairs("meta"); len(meta) > 0 {
-		rec.Meta = maps.Clone(meta)
+		rec.Meta = meta
 	}
 	name := withoutLiveToken(rq, rq.Fields.Text("display_name"))
 	rec.DisplayName, rec.FullName = displayNameOf(name), fullNameOf(rq, name)

@@ -141,15 +141,15 @@ func (d *tokenDraft) isNarrowed() bool {
 // token, because turning on fsm.SwitchDelegation may have given the creator more ceilings meanwhile.
 func (d *tokenDraft) inheritLimits() (err error) {
 	rq, rec := d.rq, &d.rec
-	delegation := fsm.Delegation{Creator: rq.Caller.Holder(), Elevated: d.elevated}
-	var supported bool
+	var supported, enforced bool
 	rq.Scope().View(func(v fsm.ScopeView) {
 		supported = v.ClusterVersion() >= fsm.DelegationVersion
-		delegation.Enforced = v.EnforcesCeilings()
+		enforced = v.EnforcesCeilings()
 	})
 	if !supported {
 		return nil
 	}
+	delegation := fsm.Delegation{Creator: rq.Caller.Holder(), Elevated: d.elevated, Enforced: enforced}
 	if rec.Limits, err = delegation.Limits(rec); err != nil {
 		if rq.Caller.Limits.Summary().Generations == 1 {
 			rq.Gatekeeper().CountLimitRefusal()
