@@ -6,10 +6,6 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// typeFlagConstraints marks properties with constraints. It is in the type byte, because the flags byte
-// is full.
-const typeFlagConstraints = 1 << 7
-
 func (p *properties) hasConstraints() bool { return p.text[1]&typeFlagConstraints != 0 }
 
 func (p *properties) constraints() token.PackedConstraints {

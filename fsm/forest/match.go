@@ -163,7 +163,7 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 	case filter.Renewable:
 		return p.text[0]&flagRenewable != 0
 	case filter.Type:
-		return match(token.Type(p.text[1] &^ typeFlagConstraints).String())
+		return match(token.Type(p.text[1] &^ typeFlags).String())
 	case filter.Policies:
 		return p.policies().satisfies(c, match)
 	case filter.MetaKeys:

@@ -14,8 +14,8 @@ import (
 //	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | limits | inherited |
 //	hint | full name | constraints | login
 //
-// The parts from limits to constraints are present if their flags are set. inherited consists of a
-// display name and meta. The login is optional; see appendLogin. Texts and lists start with their length
+// The parts from limits to login are present if their flags are set. inherited consists of a
+// display name and meta. For the login, see appendLogin. Texts and lists start with their length
 // as a uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 // The ID of a budget follows at the very end; see flagBudget.
 type properties struct {
@@ -35,6 +35,13 @@ const (
 
 	flagTrackUsage = 1 << 6
 	flagFullName   = 1 << 7
+)
+
+// These flags are in the type byte, because the flags byte is full.
+const (
+	typeFlagLogin       = 1 << 6
+	typeFlagConstraints = 1 << 7
+	typeFlags           = typeFlagLogin | typeFlagConstraints
 )
 
 // LargeProperties is the size in bytes above which the properties of a token count as large.
@@ -138,7 +145,9 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	flags |= bit(rec.Hint != "") * flagHint
 	flags |= bit(rec.TrackUsage) * flagTrackUsage
 	flags |= bit(rec.FullName != "") * flagFullName
-	b = append(b, byte(flags), byte(rec.Type)|byte(bit(rec.Constraints != "")*typeFlagConstraints))
+	hasLogin := rec.Login != (token.Login{Origin: rec.Login.Origin}) // see originTable
+	moreFlags := bit(hasLogin)*typeFlagLogin | bit(rec.Constraints != "")*typeFlagConstraints
+	b = append(b, byte(flags), byte(rec.Type)|byte(moreFlags))
 	long := ""
 	if len(rec.Accessor) > token.AccessorLength {
 		long = string(rec.Accessor)
@@ -168,7 +177,7 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	if rec.Constraints != "" {
 		b = appendText(b, string(rec.Constraints))
 	}
-	if rec.Login == (token.Login{Origin: rec.Login.Origin}) { // see originTable
+	if !hasLogin {
 		return b
 	}
 	return appendLogin(b, &rec.Login)
@@ -221,7 +230,7 @@ func (p *properties) copyTo(rec *token.Record) {
 	flags := d.byte()
 	rec.Renewable, rec.Settled = flags&flagRenewable != 0, flags&flagSettled != 0
 	rec.TrackUsage = flags&flagTrackUsage != 0
-	rec.Type = token.Type(d.byte() &^ typeFlagConstraints)
+	rec.Type = token.Type(d.byte() &^ typeFlags)
 	if long := d.text(); long != "" {
 		rec.Accessor = token.Accessor(long)
 	}

@@ -125,6 +125,10 @@ func (p *properties) cidrs() textList {
 
 // login returns a decoder that stands at the login. Without a login, the decoder is at its end.
 func (p *properties) login() decoder {
+	if p.text[1]&typeFlagLogin == 0 { // every request asks, so this case skips no texts
+		text := p.withoutBudget()
+		return decoder{text, len(text)}
+	}
 	if p.index != nil {
 		return decoder{p.withoutBudget(), p.index.login}
 	}

@@ -53,21 +53,20 @@ const RootTokenPath = "auth/token/root"
 
 // NewTokenData describes a token. id is "" if the request named the token by its accessor.
 func NewTokenData(calendar token.Calendar, rec *token.Record, id token.ID, now token.Instant) *TokenData {
-	var described struct { // one allocation
+	issued := calendar.Time(rec.Created)
+	described := &struct { // one allocation
 		data            TokenData
 		issued, expires time.Time
-	}
-	described.issued = calendar.Time(rec.Created)
-	d := &described.data
-	*d = TokenData{
-		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: described.issued.Unix(),
+	}{issued: issued, data: TokenData{
+		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: issued.Unix(),
 		CreationTTL: Seconds(rec.TTL),
 		DisplayName: rec.DisplayName, EntityID: rec.Login.Entity, ExplicitMaxTTL: Seconds(rec.ExplicitMax), ID: id,
 		KeyHint: rec.Hint, Meta: rec.Meta, NumUses: rec.UsesLeft,
 		Orphan: rec.Orphan(), Path: namespace.NameOf(rec.Path), Period: Seconds(rec.Period), Policies: OrEmpty(rec.Policies),
 		Role: rec.Role,
 		TTL:  RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
-	}
+	}}
+	d := &described.data
 	d.Constraints = NewConstraints(rec.Constraints)
 	d.TrackUsage, d.FullName = rec.TrackUsage, rec.FullName
 	d.Creators, d.Issuers = entityIDs(rec.Login.Creators), entityIDs(rec.Login.Issuers)
