@@ -3,12 +3,15 @@ package field
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"unicode/utf8"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -118,4 +121,19 @@ func textOnly(v any) bool {
 		}
 	}
 	return true
+}
+
+func TestReadSizedIgnoresAWrongLength(t *testing.T) {
+	t.Parallel()
+	const body = "0123456789"
+	for _, declared := range []int64{-1, 0, 1, 9, 10, 11, maxPresized + 1} {
+		got, err := readSized(iotest.OneByteReader(strings.NewReader(body)), declared)
+		if string(got) != body || err != nil {
+			t.Errorf("declared %d: got %q, %v; want %q", declared, got, err, body)
+		}
+		cutOff := io.MultiReader(strings.NewReader(body), iotest.ErrReader(io.ErrUnexpectedEOF))
+		if _, err := readSized(cutOff, declared); !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("declared %d, cut off: got %v, want %v", declared, err, io.ErrUnexpectedEOF)
+		}
+	}
 }
