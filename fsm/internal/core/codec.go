@@ -160,11 +160,7 @@ func (b *decodeBuffer) decodeEntry(r *Registry, e Entry, entry []byte) ([]Comman
 	text := string(entry)
 	for _, g := range e.Groups {
 		for _, it := range g.Items {
-			if f := b.newFastCommand(r, it.Kind); f != nil && readFast(f, text[it.at:it.at+len(it.Body)]) {
-				b.commands = append(b.commands, f.(Command))
-				continue
-			}
-			c, err := r.DecodeCommand(it.Kind, it.Body)
+			c, err := b.decodeItem(r, it, text[it.at:it.at+len(it.Body)])
 			if err != nil {
 				return nil, err
 			}
@@ -172,6 +168,31 @@ func (b *decodeBuffer) decodeEntry(r *Registry, e Entry, entry []byte) ([]Comman
 		}
 	}
 	return b.commands, nil
+}
+
+// decodeItem decodes one command. text is a copy of its body, which the command may share.
+func (b *decodeBuffer) decodeItem(r *Registry, it Item, text string) (Command, error) {
+	if f := b.newFastCommand(r, it.Kind); f != nil && readFast(f, text) {
+		return f.(Command), nil
+	}
+	if it.Kind == KindInNamespace {
+		if c := new(InNamespace); readFast(c, text) {
+			return c, c.AfterDecode(func(layer uint8, k Kind, body []byte) (Command, error) {
+				return b.decodeInside(r, layer, k, body)
+			})
+		}
+	}
+	return r.DecodeCommand(it.Kind, it.Body)
+}
+
+// decodeInside is Registry.decodeInside, but takes a CreateToken, the largest frequent command, from b.
+func (b *decodeBuffer) decodeInside(r *Registry, layer uint8, k Kind, body []byte) (Command, error) {
+	if k == KindCreateToken {
+		if f := b.newFastCommand(r, k); readFast(f, string(body)) {
+			return f.(Command), nil
+		}
+	}
+	return r.decodeInside(layer, k, body)
 }
 
 // newFastCommand returns an empty command of a frequent kind, nil for any other kind.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -89,7 +90,7 @@ func (c *InNamespace) ReadFields(r *cbor.Reader) {
 	for f := r.Fields(); r.Next(&f); {
 		switch f.Key {
 		case 1:
-			c.ID = namespace.ID(r.Text())
+			c.ID = namespace.ID(strings.Clone(r.Text())) // the state may keep the ID, but not its log entry
 		case 2:
 			c.Inner = Kind(r.Uint(math.MaxUint8))
 		case 3:
