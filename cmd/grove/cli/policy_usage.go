@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/auditlog/policyusage"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -66,9 +68,6 @@ func readDraftPolicy(name, file string) (*policy.Policy, error) {
 }
 
 func buildPolicyUsage(s *session, q policyusage.Query, names []string) (*policyUsageReport, error) {
-	if s.client.Namespace() != "" {
-		return nil, errors.New("the usage of a policy is available only in the root namespace")
-	}
 	r := &policyUsageReport{Policy: q.Name}
 	if found, err := s.readInto(policyPath+q.Name, new(struct{})); err != nil || !found && q.Name != policy.Root {
 		return nil, cmp.Or(err, error(process.Exit(2, fmt.Errorf("no policy named: %s", q.Name))))
@@ -82,7 +81,13 @@ func buildPolicyUsage(s *session, q policyusage.Query, names []string) (*policyU
 	if len(names) == 0 {
 		return r, nil
 	}
-	nodes, warnings := s.memberIDs()
+	inRoot := *s
+	inRoot.client = s.client.InNamespace("")
+	var err error
+	if q.Namespace, err = findAuditedNamespace(s); err != nil {
+		return nil, err
+	}
+	nodes, warnings := inRoot.memberIDs()
 	q.Nodes = nodes
 	return r, s.withAuditFiles(names, func(files *auditlog.Files) (err error) {
 		if r.Usage, err = policyusage.Analyze(s.ctx, files, q); err == nil {
@@ -90,6 +95,22 @@ func buildPolicyUsage(s *session, q policyusage.Query, names []string) (*policyU
 		}
 		return err
 	})
+}
+
+// findAuditedNamespace returns the namespace of the session as audit records name it. Only its parent knows the ID.
+func findAuditedNamespace(s *session) (n audit.Namespace, err error) {
+	own := strings.Trim(s.client.Namespace(), "/")
+	if own == "" {
+		return n, nil
+	}
+	parent, name := path.Split(own)
+	above := *s
+	above.client = s.client.InNamespace(strings.TrimSuffix(parent, "/"))
+	if found, err := above.readInto(namespacesPath+"/"+name, &n); err != nil || !found {
+		return n, cmp.Or(err, fmt.Errorf("no namespace named: %s", own))
+	}
+	n.Path = own + "/"
+	return n, nil
 }
 
 func (r *policyUsageReport) draftError() error {

@@ -20,6 +20,7 @@ import (
 // analysis is the state of Analyze.
 type analysis struct {
 	reviewed, draft *policy.Policy
+	home            audit.Namespace
 	cluster         *cluster
 	conditional     []policy.Rule
 	replays         map[replayKey]*acl.Replay
@@ -38,6 +39,7 @@ const maxReplays = 256
 
 func newAnalysis(q Query) (*analysis, error) {
 	a := &analysis{cluster: newCluster(q.Read), replays: map[replayKey]*acl.Replay{}, refusals: map[[3]string]*Refusal{}}
+	a.home = audit.Namespace{ID: cmp.Or(q.Namespace.ID, string(namespace.Root)), Path: q.Namespace.Path}
 	if a.reviewed = a.cluster.policy(q.Name); a.reviewed == nil {
 		return nil, cmp.Or(a.cluster.err, fmt.Errorf("no policy named: %s", q.Name))
 	}
@@ -61,12 +63,12 @@ func (a *analysis) visit(r *auditlog.Record) error {
 		return err
 	}
 	lists := a.listsWithPolicy(e.Auth)
-	if len(lists) == 0 || !namespace.Root.Owns(e.Auth.Origin.Last().Path) { // a namespace's policy may have the same name
+	if len(lists) == 0 || !namespace.ID(a.home.ID).Owns(e.Auth.Origin.Last().Path) { // names repeat across namespaces
 		return nil
 	}
 	a.usage.Requests++
 	a.usage.Include(r.Time)
-	e.Request.Path = e.Request.Namespace.Path + e.Request.Path
+	e.Request.Path = strings.TrimPrefix(e.Request.Namespace.Path, a.home.Path) + e.Request.Path
 	allowed := e.Auth.PolicyResults != nil && e.Auth.PolicyResults.Allowed
 	for _, q := range questionsOf(e) {
 		a.addQuestion(&q, lists, allowed, r.Time)

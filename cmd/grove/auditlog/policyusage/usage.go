@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
+	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
@@ -27,6 +28,8 @@ type Query struct {
 	Nodes []string       // the members of the cluster
 	Now   time.Time
 	Read  Reader
+	// Namespace has the policy, and Read reads there. Its path ends in a slash. The zero value is the root namespace.
+	Namespace audit.Namespace
 }
 
 // Usage is the result of Analyze.

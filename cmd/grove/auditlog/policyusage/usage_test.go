@@ -109,3 +109,36 @@ func TestEachRefusalIsListed(t *testing.T) {
 		t.Errorf("got %d refusals, want %d", len(a.refusals), paths)
 	}
 }
+
+func TestUsageInANamespaceCountsOnlyItsTokens(t *testing.T) {
+	type obj = apitest.Obj
+	const root = apitest.RootID
+	s := apitest.NewAuditedServer(t)
+	s.Enable("f", s.File)
+	s.RaiseClusterVersion()
+	red := audit.Namespace{ID: s.Post(root, "sys/namespaces/red", nil).Want(200).Text("data.id"), Path: "red/"}
+	s.Post(root, "sys/namespaces/blue", nil).Want(200)
+	for home, used := range map[string]string{"": "sys/mounts", "blue/": "sys/mounts", "red/": "sys/auth"} {
+		s.Put(root, home+"sys/policies/acl/shop", obj{
+			"policy": `path "sys/auth" { capabilities = ["read"] } path "sys/mounts" { capabilities = ["read"] }`,
+		})
+		id := s.Post(root, home+"auth/token/create", obj{"policies": "shop"}).Want(200).Text("auth.client_token")
+		s.Get(id, home+used).Want(200)
+	}
+	files, err := auditlog.Open([]string{s.File}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer files.Close()
+	u, err := Analyze(t.Context(), files, Query{Name: "shop", Namespace: red, Read: func(path string, into any) (bool, error) {
+		data := s.Get(root, red.Path+path).At("data")
+		text, _ := json.Marshal(data)
+		return data != nil, json.Unmarshal(text, into)
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if u.Requests != 1 || u.Rules[0].Requests != 1 || u.Rules[1].Requests != 0 || u.Unexplained != 0 {
+		t.Errorf("got %+v, want one request, which the rule for sys/auth has allowed", u)
+	}
+}
