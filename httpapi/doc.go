@@ -39,9 +39,10 @@
 //	namespaceapi    namespaces, their locks and their limits; it lies below internal
 //	incidentapi     the credentials that descend from a stolen source; it lies below internal
 //	customerapi     plans, customers and their monthly usage; it lies below internal
+//	reviewapi       who can reach a path, or has a policy; it lies below internal
 //	certificateapi  the search and the revocation of certificates; it lies below internal
 //
-// The families share these packages, the last nine of which lie below internal:
+// The families share these packages, the last ten of which lie below internal:
 //
 //	request       Route, the gates, and the Context that handlers receive; its comment lists the parts of a request
 //	field, wire   request decoding and response encoding
@@ -59,6 +60,7 @@
 //	moment        the fields that name a moment of the archive
 //	paging        the field "limit", and the rows of one page
 //	revocation    the report of a bulk revocation, and its dry run
+//	holderwalk    the walk over all that can have policies
 //	tokenrow      a token in a list
 //	nodestatus    the bodies of the status routes
 //

@@ -48,7 +48,7 @@ var namespacedRoutes = map[request.Reach][]string{
 		"sys/policies/acl{_:/?}", "sys/policies/acl/{name:.+}", "sys/policy{_:/?}", "sys/policy/{name:.+}",
 		"sys/capabilities", "sys/capabilities-self", "sys/capabilities-accessor", "sys/internal/ui/resultant-acl",
 		"sys/grove/policy-check", "sys/grove/policy-holders/{name:.+}", "sys/grove/explain",
-		"sys/grove/inactive-templates",
+		"sys/grove/inactive-templates", "sys/grove/access/holders",
 		"sys/policies/password{_:/?}", "sys/policies/password/{name:.+}", "sys/policies/password/{name:.+}/generate",
 
 		"sys/grove/tokens", "sys/grove/tokens/", "sys/grove/tokens/revoke", "sys/grove/forest",

@@ -134,6 +134,7 @@ var accesses = []access{
 	{"GET sys/grove/entities/x", ``, 403, 403, 403},
 	{"POST sys/grove/entities/x/offboard", `{}`, 403, 403, 403},
 	{"POST sys/grove/entities/prune", `{}`, 403, 403, 403},
+	{"GET sys/grove/access/holders?path=secret/a", ``, 403, 403, 403},
 	{"GET sys/grove/policy-holders/default", ``, 403, 403, 403},
 	{"GET sys/grove/inactive-templates", ``, 403, 403, 200},
 

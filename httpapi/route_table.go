@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/namespaceapi"
 	"github.com/tokengrove/grove/httpapi/internal/pluginapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
+	"github.com/tokengrove/grove/httpapi/internal/reviewapi"
 	"github.com/tokengrove/grove/httpapi/internal/slowapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
 	"github.com/tokengrove/grove/httpapi/internal/undoapi"
@@ -79,6 +80,7 @@ func routeTable(
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, request.Scoped(helpapi.Routes(describe, cluster.Version))...)
 	routes = append(routes, explainapi.Routes(func() []request.Route { return routes })...)
+	routes = append(routes, request.Scoped(reviewapi.Routes(func() []request.Route { return routes }))...)
 	declareReaches(routes)
 	return routes
 }

@@ -23,7 +23,8 @@
 // presents its results for the write of a policy, Diagnose for an editor, ReviewPaths for the test
 // of a request, and ReviewInline for a new token.
 //
-// Change tells what the holders of a policy would gain and lose by a write.
+// Change tells what the holders of a policy would gain and lose by a write. For an access review,
+// CapabilitiesOn, RuleOf and FindRootGrant tell what an ACL grants, and by which rules.
 //
 // The rules are those of Vault 1.21 with three later security fixes:
 //   - A deny below a listed folder also applies to LIST of the folder with its slash.

@@ -15,7 +15,8 @@ type rootGrant struct {
 	sudo     bool   // the rule must have sudo
 	start    string // the text with which the rule's path must start; see NamedStart
 	// assigns says that the writer names policies, which a constraint on parameters can limit.
-	assigns bool
+	assigns  bool
+	rootOnly bool // the routes exist only in the root namespace
 }
 
 const undoReason = "an undo brings revoked tokens and deleted policies back"
@@ -45,11 +46,11 @@ var rootGrants = []rootGrant{
 		patterns: []string{
 			"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force", "sys/storage/raft/snapshot-rehearsal",
 		},
-		reason: "its holder can replace the whole state", sudo: true,
+		reason: "its holder can replace the whole state", sudo: true, rootOnly: true,
 	},
 	{
 		patterns: []string{"sys/grove/undo/+"}, start: "sys/grove/undo/",
-		reason: undoReason, sudo: true,
+		reason: undoReason, sudo: true, rootOnly: true,
 	},
 }
 
@@ -63,7 +64,7 @@ func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 	}
 	for _, g := range rootGrants {
 		lacksSudo := g.sudo && r.Capabilities&policy.Sudo == 0
-		limitsPolicies := g.assigns && r.mayLimitPolicies()
+		limitsPolicies := g.assigns && mayLimitPolicies(r.AllowedParameters, r.DeniedParameters)
 		if lacksSudo || limitsPolicies || !strings.HasPrefix(r.Path, g.start) {
 			continue
 		}
@@ -80,14 +81,14 @@ func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 	return "", false
 }
 
-// mayLimitPolicies reports whether r lists its parameters, or denies one that names policies.
-func (r *lintedRule) mayLimitPolicies() bool {
-	for name := range r.DeniedParameters { // order: any one decides
+// mayLimitPolicies reports whether a rule lists its parameters, or denies one that names policies.
+func mayLimitPolicies[M ~map[string]V, V any](allowed, denied M) bool {
+	for name := range denied { // order: any one decides
 		if name == "*" || strings.Contains(name, "policies") {
 			return true
 		}
 	}
-	return len(r.AllowedParameters) > 0
+	return len(allowed) > 0
 }
 
 // partialRootProblem reports a grant that is restricted to names with a certain start, and can

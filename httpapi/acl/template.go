@@ -40,7 +40,8 @@ func (a *ACL) ReadsGroups() bool { return a.readsGroups }
 // template is a rule with selectors in its path. A request expands it only if the request's path
 // starts with the text before the first selector or wildcard.
 type template struct {
-	prefix string
+	written string // the path of the rule
+	prefix  string
 	// texts holds the literal texts around the selectors, so it has one element more than selectors.
 	texts          []string
 	selectors      []selector.Selector
@@ -70,7 +71,7 @@ func splitTemplate(path string) (texts, names []string) {
 func newTemplate(p *policy.Policy, r *policy.Rule, anyCase int) template {
 	texts, names := splitTemplate(r.Path)
 	t := template{
-		prefix: lowerFrom(texts[0], anyCase), texts: texts, anyCase: anyCase,
+		written: r.Path, prefix: lowerFrom(texts[0], anyCase), texts: texts, anyCase: anyCase,
 		glob: r.Glob, segments: hasSegments(strings.Join(texts, "value")),
 		allowSlashes: p.Templates != nil && p.Templates.AllowSlashes,
 	}

@@ -8,11 +8,8 @@
 package explainapi
 
 import (
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/gorilla/mux"
 
@@ -61,16 +58,13 @@ var operations = map[string]acl.Operation{
 }
 
 // explainer knows the routes of the API.
-type explainer struct {
-	routes   []request.Route     // set by patterns
-	patterns func() []*mux.Route // of routes; compiled on first use
-}
+type explainer struct{ routes *mountview.Table }
 
 // Routes returns the routes of this package. table returns all routes in matching order, and is not called
 // before the first request.
 func Routes(table func() []request.Route) []request.Route {
-	e := new(explainer)
-	own := request.Scoped([]request.Route{
+	e := &explainer{routes: mountview.NewTable(table)}
+	return request.Scoped([]request.Route{
 		{Path: Path, Ops: request.Ops{acl.Update: request.Query(fields, e.explain)}},
 		// A token without uses to spare, or with an empty budget, must be able to ask.
 		{
@@ -78,15 +72,6 @@ func Routes(table func() []request.Route) []request.Route {
 			Ops: request.Ops{acl.Update: {Fields: whyFields, Run: e.why, Free: true}},
 		},
 	})
-	e.patterns = sync.OnceValue(func() (all []*mux.Route) {
-		e.routes = table()
-		router := mux.NewRouter()
-		for i := range e.routes {
-			all = append(all, router.Path("/"+e.routes[i].Path))
-		}
-		return all
-	})
-	return own
 }
 
 func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
@@ -215,11 +200,5 @@ func (e *explainer) staticRoute(path string) (*request.Route, map[string]string)
 	if strings.HasPrefix(path+"/", policycheck.Route+"/") {
 		return &request.Route{Entrance: request.Check}, nil
 	}
-	r := &http.Request{URL: &url.URL{Path: "/" + path}}
-	for i, pattern := range e.patterns() {
-		if match := new(mux.RouteMatch); pattern.Match(r, match) {
-			return &e.routes[i], match.Vars
-		}
-	}
-	return nil, nil
+	return e.routes.Find(path)
 }

@@ -9,8 +9,8 @@ const AccessHoldersPath = "sys/grove/access/holders"
 const (
 	HolderGroup     = "group"
 	HolderEntity    = "entity"
-	HolderLoginRole = "login_role" // a role, user or group of a login method
 	HolderTokenRole = "token_role"
+	HolderLoginRole = "login_role" // a role, user or group of a login method
 	HolderOffer     = "offer"
 	HolderToken     = "token"
 )

@@ -78,15 +78,55 @@ routes:
       groups: (object) The `count` and the `names` of the groups that list the policy.
       entities: (object) The same for the entities that list it.
       members: (object) The same for the further members of those groups and of their subgroups.
-      roles: (object) The same for token roles, and for the roles and users of login methods.
-      incomplete: (boolean) The cluster has more than 1,048,576 tokens or entities, or as many roles
-        and users, so holders may be missing.
+      roles: (object) The same for the token roles that allow it, also by a glob, and for the roles and
+        users of login methods.
+      incomplete: (boolean) The namespace has more than about four million tokens, entities and roles, so
+        holders may be missing. `sys/grove/access/holders` has no such bound.
+
+  - route: GET sys/grove/access/holders
+    summary: Tells who can reach a path, or who has a policy.
+    description: >-
+      The rules that decide real requests also decide here, with the templates, denies and limits of each
+      holder. The answer comes in pages of bounded work, so a page may be empty although more follow. Any
+      node continues a review. A restore or a promotion ends it.
+
+      A path may lead into a namespace below. The answer then has the holders of each namespace on the way.
+      It never has a holder of a namespace above that of the request.
+    permission: The pattern of the rule must start with `sys/grove/access/holders`. No wildcard above it
+      grants this route.
+    parameters:
+      path: A path of the API, or the name of a secret in KV version 2. A name stands for the data of the
+        secret, and for all routes that delete it.
+      capability: One of `create`, `read`, `update`, `patch`, `delete`, `list` and `sudo`. Defaults to any.
+      policy: The name of a policy, instead of `path`. The policy need not exist.
+      kind: The kinds of holders to list. Defaults to all.
+      limit: A page ends when it has that many rows, 1 to 10,000. Defaults to 10,000. The rows of one
+        holder stay together.
+      after: The value of `next` from the previous page.
+    data:
+      path: (string) The path as policies see it.
+      policy: (string) The policy in question.
+      capability: (string) The capability in question.
+      index: (integer) The log index of the page. It is 0 outside of the root namespace.
+      time: (string) The time of the page.
+      holders: (list of object) Each has a `kind` (`group`, `entity`, `token_role`, `login_role`, `offer` or
+        `token`), an `id`, a `name`, a `namespace`, the `entity_id` and `entity_name` of its owner, and its
+        `capabilities`. `when` is `now`, `after_login`, `after_approval` or `can_grant_itself`. Each of its
+        `grants` has a `policy`, the `group` or the account or offer (`via`) that gives it, and the pattern of the
+        `rule` if the caller may read the policy. `conditions` describes what may still refuse a request,
+        such as rules on parameters, addresses and locks.
+      next: (string) The value for `after`. It is empty on the last page.
+      changed: (boolean) Policies, token roles, groups or entities have changed since the first page.
+      unseen: (list of string) Sentences about the holders that a review cannot list.
+    errors:
+      400: The value of `after` belongs to another question, or precedes a restore or a promotion.
+    example: {path: secret/shop/db, capability: read, limit: 1}
 
   - route: DELETE sys/policies/acl/{name}
     summary: Deletes a policy.
     description: Tokens keep its name, which grants nothing until a policy with that name is written
       again. If tokens, roles or users have the policy, the header `X-Grove-Warning` says so. That
-      search covers 1,048,576 tokens, and as many roles and users.
+      search covers about four million of them.
     errors:
       400: The policy is built in.
 

@@ -1,0 +1,229 @@
+package reviewapi
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/holderwalk"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// review judges the holders of one page.
+type review struct {
+	rq     *request.Context
+	q      *question
+	scopes []*holderwalk.Scope // the last one is that of the question
+	homes  map[*holderwalk.Scope]*home
+	err    error // the first one of pace
+
+	policies   map[policyKey]reviewedPolicy
+	selfGrants map[selfGrantKey]*access
+}
+
+// home holds what a review reads only once of a namespace.
+type home struct {
+	proof       token.PackedProof
+	mounts      map[string]storedMount // by accessor
+	methods     []string               // the paths of the login methods
+	policyNames func() []string
+}
+
+type storedMount struct {
+	mount.Mount
+	stored storage.Store
+}
+
+type policyKey struct {
+	home    *holderwalk.Scope
+	name    string
+	anyCase int
+}
+
+type reviewedPolicy struct {
+	alone    *acl.ACL
+	readable bool // by the caller
+}
+
+type selfGrantKey struct {
+	rights    string // see request.Node.RightsKey
+	hasValues bool   // for templates
+}
+
+// access is what one login has, with the rules that grant it.
+type access struct {
+	capabilities policy.Capability
+	rules        []wire.AccessGrant // without groups
+	conditions   []string
+}
+
+func newReview(rq *request.Context, q *question, scopes []*holderwalk.Scope) *review {
+	r := &review{
+		rq: rq, q: q, scopes: scopes, homes: map[*holderwalk.Scope]*home{},
+		policies: map[policyKey]reviewedPolicy{}, selfGrants: map[selfGrantKey]*access{},
+	}
+	for _, s := range scopes {
+		h := &home{proof: s.Reader.AssumedProof(), mounts: map[string]storedMount{}}
+		for mt, stored := range s.State.Mounts {
+			h.mounts[mt.Accessor] = storedMount{mt, stored}
+			if mt.Auth() && mt.Path != request.TokenMount {
+				h.methods = append(h.methods, mt.Path)
+			}
+		}
+		h.policyNames = sync.OnceValue(func() (names []string) {
+			s.Reader.View(func(v fsm.ScopeView) { names = v.Rules().PolicyNames() })
+			return names
+		})
+		r.homes[s] = h
+	}
+	return r
+}
+
+// pace lets other requests have their turns, and reports whether the review may go on.
+func (r *review) pace() bool {
+	if r.err == nil {
+		r.err = r.rq.Pacer().Pace()
+	}
+	return r.err == nil
+}
+
+// appendRows appends the rows of a holder: at most one for each value of When.
+func (r *review) appendRows(rows []wire.AccessHolder, h *holderwalk.Holder) []wire.AccessHolder {
+	direct, bySelfGrant := row{when: wire.AccessAfterLogin}, row{when: wire.AccessByOwnGrant}
+	if h.Kind == wire.HolderToken {
+		direct.when = wire.AccessNow
+	}
+	for _, l := range r.loginsOf(h) {
+		switch {
+		case r.q.policy != "":
+			direct.add(h, &l, r.accessByPolicy(&l))
+		case l.HasPolicy(policy.Root) && l.Limits == "":
+			bySelfGrant.add(h, &l, r.accessToPath(h, &l))
+			bySelfGrant.add(h, &l, r.selfGrant(h, &l))
+		default:
+			direct.add(h, &l, r.accessToPath(h, &l))
+			bySelfGrant.add(h, &l, r.selfGrant(h, &l))
+		}
+	}
+	rows = r.appendRow(rows, h, &direct)
+	if hasAll := r.q.capability != "" && direct.found(); hasAll {
+		return rows
+	}
+	return r.appendRow(rows, h, &bySelfGrant)
+}
+
+func (r *review) accessByPolicy(l *login) *access {
+	if !slices.Contains(r.rq.Node.PolicyNames(l.Record), r.q.policy) {
+		return nil
+	}
+	return &access{rules: []wire.AccessGrant{{Policy: r.q.policy}}}
+}
+
+// accessToPath returns nil if a login has none of the capabilities in question.
+func (r *review) accessToPath(h *holderwalk.Holder, l *login) (found *access) {
+	rights := r.scopes[len(r.scopes)-1].Reader.TokenACL(l.Record, r.q.anyCase)
+	if l.anybody || l.groups != nil {
+		rights = rights.ForStranger()
+	}
+	add := func(p *probe, bound *acl.ACL, granted policy.Capability) {
+		found = cmp.Or(found, new(access))
+		found.capabilities |= cmp.Or(p.countsAs, granted)
+		r.addRules(found, h.Home, l, bound, probe{path: p.path, asked: granted}, r.q.anyCase)
+	}
+	for i := range r.q.probes {
+		p := &r.q.probes[i]
+		granted := p.grantedBy(rights)
+		if granted != 0 {
+			add(p, rights, granted)
+		}
+		if !l.anybody {
+			continue
+		}
+		for _, fitting := range rights.ForFittingIdentities(p.path) {
+			if more := p.grantedBy(fitting) &^ granted; more != 0 {
+				add(p, fitting, more)
+				found.conditions = append(found.conditions, templateCondition)
+			}
+		}
+	}
+	return found
+}
+
+const (
+	templateCondition = "a template grants this only to an entity whose values fit the path"
+	hiddenCondition   = "a rule restricts the parameters or the wrapping of a request"
+)
+
+// addRules adds the rules of a login's policies that grant what p asks for, and their conditions.
+func (r *review) addRules(to *access, home *holderwalk.Scope, l *login, rights *acl.ACL, p probe, anyCase int) {
+	for _, name := range r.rq.Node.PolicyNames(l.Record) {
+		reviewed := r.reviewedPolicy(policyKey{home, name, anyCase})
+		rule, decides := rights.RuleOf(reviewed.alone, p.path, p.isList())
+		if !decides {
+			continue
+		}
+		for _, condition := range rule.Conditions {
+			if reviewed.readable {
+				to.conditions = append(to.conditions, "the policy "+name+" "+condition)
+			} else {
+				to.conditions = append(to.conditions, hiddenCondition)
+			}
+		}
+		if !reviewed.readable {
+			rule.Pattern = ""
+		}
+		if rule.Capabilities&p.asked != 0 {
+			to.rules = append(to.rules, wire.AccessGrant{Policy: name, Rule: rule.Pattern})
+		}
+	}
+	if rights.CeilingHasConditions(p.path, p.isList()) {
+		to.conditions = append(to.conditions, hiddenCondition)
+	}
+}
+
+func (r *review) reviewedPolicy(key policyKey) reviewedPolicy {
+	p, known := r.policies[key]
+	if !known {
+		rq := r.rq
+		p.alone = r.scopes[len(r.scopes)-1].Reader.TokenACL(r.assumedToken(key.home, []string{key.name}, ""), key.anyCase)
+		path, anyCase := mountview.PolicyPath(rq, r.pathTo(key.home)+"sys/policies/acl/"+key.name)
+		p.readable = rq.Scope().TokenACL(&rq.Caller, anyCase).Allowed(acl.Request{Op: acl.Read, Path: path}).Allowed
+		r.policies[key] = p
+	}
+	return p
+}
+
+// pathTo returns the path of a scope below the namespace of the request.
+func (r *review) pathTo(s *holderwalk.Scope) string { return s.Path[len(r.rq.Namespace.Path):] }
+
+// selfGrant returns the right with which a login can obtain all others, in its own namespace or in one on
+// the way to the path. It returns nil if there is none.
+func (r *review) selfGrant(h *holderwalk.Holder, l *login) *access {
+	key := selfGrantKey{r.rq.Node.RightsKey(l.Record), l.Login.Entity != "" || l.anybody || l.groups != nil}
+	found, known := r.selfGrants[key]
+	if known {
+		return found
+	}
+	for _, s := range r.scopes[slices.Index(r.scopes, h.Home):] {
+		rights := s.Reader.TokenACL(l.Record, 0)
+		if key.hasValues {
+			rights = rights.ForStranger()
+		}
+		if path, reason := rights.FindRootGrant(s.Path == "", r.homes[s].methods); path != "" {
+			found = new(access)
+			r.addRules(found, h.Home, l, rights, probe{path: path, asked: policy.Create | policy.Update}, 0)
+			found.conditions = []string{reason}
+			break
+		}
+	}
+	r.selfGrants[key] = found
+	return found
+}
