@@ -25,6 +25,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/internal/namespaceui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pluginui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/reviewui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/sshui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/transitui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/undoui"
@@ -54,6 +55,7 @@ func families() []page.Family {
 		certificateui.Family(),
 		identityui.Family(),
 		policies.Family(),
+		reviewui.Family(),
 		settings.Family(),
 		camount.Family(),
 		pkiui.Family(),

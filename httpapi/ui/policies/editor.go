@@ -39,6 +39,7 @@ type editor struct {
 
 	ReadOnly           string // the reason why the policy cannot be changed
 	CanDelete, CanTest bool
+	CanReview          bool
 	NameErr, Err       error
 }
 
@@ -155,8 +156,9 @@ func (e *editor) render(c *page.Context) error {
 func (e *editor) readPermissions(c *page.Context) {
 	path := listPath.JoinNested(e.Name).String()
 	update := page.Need(path, "update")
-	can := c.CanEach(update, page.Need(path, "delete"), needTester)
+	can := c.CanEach(update, page.Need(path, "delete"), needTester, needReview)
 	e.CanDelete, e.CanTest = can[1] && builtIn[e.Name] == "", can[2]
+	e.CanReview = can[3]
 	switch {
 	case e.Name == policy.Root || e.Name == policy.Wrapping:
 		e.ReadOnly = "This policy is built in."

@@ -33,6 +33,7 @@ var (
 	listPath   = page.Path("sys/policies/acl")
 	needTester = page.Need(explainapi.Path, "update")
 	needTokens = page.Need("sys/grove/tokens", "read", "sudo")
+	needReview = page.Need(wire.AccessHoldersPath, "read", "sudo")
 	crumbs     = []page.Crumb{{Label: "Policies", URL: listURL}}
 )
 
@@ -122,12 +123,12 @@ func showList(c *page.Context) error {
 	if err != nil {
 		return err
 	}
-	listing, can := catalog.NewListing(c, names), c.CanEach(needTester, needTokens)
+	listing, can := catalog.NewListing(c, names), c.CanEach(needTester, needTokens, needReview)
 	return c.Render(page.View{Template: "list", Title: "Policies", Found: listing.Matches > 0, Data: struct {
 		Listing                       catalog.Listing
 		Inactive                      map[string]bool
-		CanCreate, CanTest, CanSearch bool
-	}{listing, inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1]}})
+		CanCreate, CanTest, CanReview bool
+	}{listing, inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1] || can[2]}})
 }
 
 // deletion is the data of delete.html.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Limits of the page of a secret.
@@ -28,6 +29,7 @@ type secret struct {
 	MetadataErr error
 
 	CanEdit, CanConfigure bool
+	ReadersURL            string          // "" unless the user may review access
 	Can                   map[string]bool // by the name of an action
 }
 
@@ -84,8 +86,12 @@ func (s *secret) readPermissions(c *page.Context) {
 	if !s.Exists() {
 		write = "create"
 	}
-	can := c.CanEach(s.At.need("data", write), s.At.need("metadata", "update"))
+	can := c.CanEach(s.At.need("data", write), s.At.need("metadata", "update"),
+		page.Need(wire.AccessHoldersPath, "read", "sudo"))
 	s.CanEdit, s.CanConfigure = can[0], can[1] && s.At.Versioned() && s.MetadataErr == nil
+	if can[2] {
+		s.ReadersURL = page.URL(homeURL+"/readers", "path", s.At.route("data").String(), "name", s.At.String())
+	}
 	if s.Exists() {
 		s.Can = permittedActions(c, s.At)
 	}
