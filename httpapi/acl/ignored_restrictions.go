@@ -14,7 +14,7 @@ import (
 // on what to use in Grove instead. Parse accepts these keys, because earlier releases have stored
 // them.
 var unenforcedKeys = map[string]string{
-	"control_group": "grant the path only in a policy with a ttl, which the approver writes",
+	"control_group": "move the rule into a policy of its own, and offer that for approval with `grove access offer`",
 	"mfa_methods":   "demand the second factor at the login with identity/mfa/login-enforcement",
 }
 

@@ -34,6 +34,7 @@ func TestRuleThatDemandsApprovalIsRefused(t *testing.T) {
 			s.Put(rootID, path, obj{"policy": text}).Refused(400, "Grove cannot enforce "+key)
 		}
 	}
+	s.Put(rootID, tempPolicy, obj{"policy": `path "a" { ` + group + ` }`}).Refused(400, "grove access offer")
 	s.Get(rootID, tempPolicy).Want(404)
 	for _, harmless := range []string{
 		`path "a" { capabilities = ["deny"] ` + group + ` }`, `path "a" { capabilities = ["read"] mfa_methods = [] }`,

@@ -32,8 +32,12 @@ func conflict(text string) error { return &objectError{text: text} }
 
 // unenforceable stops an object with a restriction that Grove lacks.
 func unenforceable(settings []string) error {
-	return &objectError{kind: Restriction, text: "Grove cannot enforce " + strings.Join(settings, ", ") +
-		", so these objects are not copied. Write them with other restrictions, and replace any earlier copy."}
+	text := "Grove cannot enforce " + strings.Join(settings, ", ") +
+		", so these objects are not copied. Write them with other restrictions, and replace any earlier copy."
+	if slices.Contains(settings, "control_group") {
+		text += " Move a rule with control_group into a policy of its own, and offer that with `grove access offer`."
+	}
+	return &objectError{kind: Restriction, text: text}
 }
 
 func isRefusal(err error) bool {

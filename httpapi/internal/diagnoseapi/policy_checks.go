@@ -23,7 +23,7 @@ func checkPolicies(f *facts) (found []diagnosis.Finding) {
 		if err := acl.CheckRestrictions(p); err != nil {
 			add(fmt.Sprintf("The policy %q has a restriction without effect (%v).", p.Name, err),
 				"Its holders need neither the approval nor the second factor.",
-				"Remove the rule, or the key if its holders may do without. Then write the policy again.")
+				"Replace the rule as described, or remove the key if its holders may do without. Then write the policy again.")
 		}
 		if slices.Contains(f.missingSecrets, p.Name) {
 			add(fmt.Sprintf("The policy %q has a deny that misses the secrets of a KV mount.", p.Name),
