@@ -421,7 +421,7 @@ func auditOperation(op acl.Operation) string {
 
 // auditResponse describes the response, except for the data of a successful one.
 func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.Mount) *audit.Response {
-	out := &audit.Response{Served: audit.Served(*mt), MFA: rq.Outcome.MFA}
+	out := &audit.Response{Served: audit.Served(*mt), MFA: rq.Outcome.MFA, AccessRequest: rq.Outcome.AccessRequest}
 	if rs == nil || err != nil {
 		_, out.Data = auditError(err)
 		out.Warnings = rq.Warnings

@@ -101,6 +101,7 @@ func (w *jsonWriter) request(q *Request) {
 // response writes p. writeData writes the member "data", if there is one.
 func (w *jsonWriter) response(p *Response, writeData func()) {
 	w.raw("{")
+	w.reflected("access_request", p.AccessRequest, p.AccessRequest != nil)
 	if p.Auth != nil {
 		w.key("auth").auth(p.Auth)
 	}

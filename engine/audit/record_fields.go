@@ -120,6 +120,8 @@ type Namespace struct {
 
 // Response is the "response" object of an Entry.
 type Response struct {
+	AccessRequest *AccessRequest `json:"access_request,omitempty"`
+
 	Auth    *Auth               `json:"auth,omitempty"`
 	Data    map[string]any      `json:"data,omitempty"`
 	Headers map[string][]string `json:"headers,omitempty"`

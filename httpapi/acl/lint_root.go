@@ -58,8 +58,15 @@ var rootGrants = []rootGrant{
 // of their names, so that it looks like a safe delegation.
 func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 	area, _, _ := strings.Cut(r.Path, "/")
-	if r.denies() || r.Capabilities&(policy.Create|policy.Update) == 0 ||
-		!slices.Contains([]string{"sys", "auth", "identity", "+"}, area) { // the author of "*" means root
+	if !slices.Contains([]string{"sys", "auth", "identity", "+"}, area) { // the author of "*" means root
+		return "", false
+	}
+	return l.rootGrantOf(r)
+}
+
+// rootGrantOf is rootReason for any rule, also for one that evidently means root.
+func (l *linter) rootGrantOf(r *lintedRule) (reason string, partial bool) {
+	if r.denies() || r.Capabilities&(policy.Create|policy.Update) == 0 {
 		return "", false
 	}
 	for _, g := range rootGrants {

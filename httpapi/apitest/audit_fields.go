@@ -27,7 +27,7 @@ var reference = map[string]string{
 
 	// Grove adds the place of a record, and the outcome of its request.
 	"trail.device": "text", "trail.node": "text", "trail.sequence": "number", "trail.start": "text",
-	"request.kv_version": "number", "response.outcome.*": "any",
+	"request.kv_version": "number", "response.outcome.*": "any", "response.access_request.*": "any",
 
 	// Grove adds the limits of a token.
 	"auth.limits.*": "any", "response.auth.limits.*": "any", "auth.policy_results.refused_by_limits": "flag",

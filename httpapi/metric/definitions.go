@@ -21,6 +21,7 @@ const (
 	TokenBudgets
 	TokenBudgetSpent
 	TokenBudgetRefusals
+	AccessRequests
 	Customers
 	CustomerRateRefusals
 	Secrets
@@ -233,6 +234,11 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_token_budget_refusals_total", Type: Counter, Labels: []string{"limit"},
 		Help:    "Requests to this node that a token budget has refused.",
 		Details: "The limit is `requests` or `tokens`.",
+	},
+	AccessRequests: {
+		Name: "grove_access_requests", Type: Gauge, Labels: []string{"state"},
+		Help:    "Open requests for offers in the root namespace.",
+		Details: "The state is `pending`, or `approved` until the requester collects its token.",
 	},
 	Customers: {
 		Name: "grove_customers", Type: Gauge, Labels: []string{"plan"},

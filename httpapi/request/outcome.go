@@ -15,6 +15,8 @@ type Outcome struct {
 	UsedCPUSlot   bool       // an engine has done expensive work, such as hashing a password
 	MFA           *audit.MFA // nil unless the request belongs to a login with a second factor
 	Secret        AuditedSecret
+	// AccessRequest is nil unless the request has made, decided, withdrawn or collected a request for an offer.
+	AccessRequest *audit.AccessRequest
 	// EngineMemo holds the values that an engine keeps across all runs of the request's handler.
 	EngineMemo engine.Memo
 	Existence  Existence

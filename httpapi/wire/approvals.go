@@ -66,3 +66,15 @@ type AccessList struct {
 	ToApprove []AccessRequest `json:"to_approve"`
 	Offers    []Offer         `json:"offers"` // that the caller may ask for
 }
+
+// TokenApproval is the part of a lookup that tells how a collected token was approved.
+type TokenApproval struct {
+	Offer     string     `json:"offer"`
+	Approvers []Approver `json:"approvers"`
+}
+
+// Approver is the entity of a person who has approved a token.
+type Approver struct {
+	EntityID   string `json:"entity_id"`
+	EntityName string `json:"entity_name"` // "" if the entity is gone
+}

@@ -263,6 +263,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	w.begin('{')
 	w.name("accessor")
 	w.text(string(d.Accessor))
+	if d.Approval != nil {
+		w.name("approval")
+		w.any(d.Approval)
+	}
 	w.constraints(&d.Constraints)
 	if len(d.BoundCIDRs) > 0 {
 		w.name("bound_cidrs")

@@ -11,6 +11,7 @@ import (
 // TokenData is the data of a token lookup. The fields are in alphabetical order, as in Vault.
 type TokenData struct {
 	Accessor token.Accessor `json:"accessor"`
+	Approval *TokenApproval `json:"approval,omitempty"`
 	Constraints
 	BoundCIDRs       []string          `json:"bound_cidrs,omitempty"`
 	Budget           *Budget           `json:"budget,omitempty"`
