@@ -17,7 +17,6 @@ type Offer struct {
 	Policies    []string `json:"policies"`
 	MaxTTL      int64    `json:"max_ttl"`
 	Approvals   int      `json:"approvals"`
-	Version     uint64   `json:"version"`
 	// Risks names the grants that amount to root or outlast the token. It is empty in an AccessList.
 	Risks []string `json:"risks"`
 }
@@ -27,7 +26,6 @@ const (
 	RequestPending  = "pending"
 	RequestApproved = "approved"
 	RequestDenied   = "denied"
-	RequestOutdated = "outdated" // the offer has changed or is gone
 )
 
 // AccessRequest is a person's request for an offer, as one caller sees it.

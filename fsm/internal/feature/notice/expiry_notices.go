@@ -86,7 +86,8 @@ type NoticeState struct {
 	sent ordered.Tree[struct{}] // by Expiry.key, until the deadline has passed
 }
 
-func (n *NoticeState) hasSent(e Expiry) bool {
+// HasSent reports whether the notice has announced e.
+func (n *NoticeState) HasSent(e Expiry) bool {
 	_, ok := ordered.Get(n.sent, e.key())
 	return ok
 }
@@ -215,7 +216,7 @@ func (c *RecordNotices) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 		return core.Refuse(core.Invalid, refusal.NoticeRecordTooLarge, c.Name)
 	}
 	for _, e := range c.Sent {
-		if !n.hasSent(e) {
+		if !n.HasSent(e) {
 			n.sent = ordered.Put(n.sent, e.key(), struct{}{}, 0)
 			n.Sent++
 		}
@@ -254,7 +255,7 @@ func DueExpiries(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expir
 	}
 	for ref := range selected.All {
 		if deadline := view.End(ref); core.IsPast(deadline, until) {
-			if e := (Expiry{view.Accessor(ref), deadline}); !n.hasSent(e) {
+			if e := (Expiry{view.Accessor(ref), deadline}); !n.HasSent(e) {
 				due = append(due, e)
 			}
 		}
@@ -323,7 +324,7 @@ func (ns *Notices) restoreNotice(n Notice) error {
 
 func (ns *Notices) restoreExpiry(r SentExpiryRow) error {
 	n, known := ns.Get(r.Notice)
-	if !known || n.Room() == 0 || n.hasSent(r.Expiry) {
+	if !known || n.Room() == 0 || n.HasSent(r.Expiry) {
 		return fmt.Errorf("unexpected expiry of notice %q", r.Notice)
 	}
 	n.sent = ordered.Put(n.sent, r.Expiry.key(), struct{}{}, 0)

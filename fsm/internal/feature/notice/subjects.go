@@ -60,7 +60,7 @@ func dueCertificates(s *search.Search, n *NoticeState) (due []Expiry) {
 	}
 	for c := range s.SelectCertificates(q, s.CertificateStatus()) {
 		e := Expiry{token.Accessor(base64.RawStdEncoding.EncodeToString([]byte(c.ID()))), c.NotAfter()}
-		if e.Deadline > now && !n.hasSent(e) {
+		if e.Deadline > now && !n.HasSent(e) {
 			if due = append(due, e); len(due) > n.Room() {
 				break
 			}
@@ -107,5 +107,5 @@ func dueBudgets(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expiry
 			add(h.ID, h.LowUntil)
 		}
 	}
-	return slices.DeleteFunc(due, n.hasSent)
+	return slices.DeleteFunc(due, n.HasSent)
 }
