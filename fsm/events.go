@@ -13,5 +13,6 @@ func EventTypes() []EventType {
 		EventQuotaChanged, EventQuotaExceeded,
 		EventIncidentChanged,
 		EventNamespaceChanged,
+		EventAccessRequested, EventAccessApproved, EventAccessDenied, EventAccessCollected,
 	}
 }

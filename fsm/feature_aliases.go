@@ -20,8 +20,10 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // The types of package [members]; see `go doc ./fsm/internal/feature/members NAME`.
@@ -556,6 +558,7 @@ const (
 	NoticeOfCertificates = notice.NoticeOfCertificates
 	NoticeOfCustomers    = notice.NoticeOfCustomers
 	NoticeOfIssuers      = notice.NoticeOfIssuers
+	NoticeOfRequests     = notice.NoticeOfRequests
 	RowNotice            = notice.RowNotice
 	RowSentExpiry        = notice.RowSentExpiry
 )
@@ -659,3 +662,43 @@ type ReportBindingRefusal = binding.ReportBindingRefusal
 
 // EventBindingRefused reports the use of a bound token without its key.
 const EventBindingRefused = binding.EventBindingRefused
+
+// The types of package [ticket]; see `go doc ./fsm/internal/feature/ticket NAME`.
+type (
+	AccessRequest = ticket.AccessRequest
+	Approval      = ticket.Approval
+	ApproveAccess = ticket.ApproveAccess
+	CollectAccess = ticket.CollectAccess
+	DeleteOffer   = ticket.DeleteOffer
+	DenyAccess    = ticket.DenyAccess
+	IssueTicket   = ticket.IssueTicket
+	Offer         = ticket.Offer
+	Party         = ticket.Party
+	PutOffer      = ticket.PutOffer
+	RedeemTicket  = ticket.RedeemTicket
+	RequestAccess = ticket.RequestAccess
+)
+
+// The constants of package [ticket]; see `go doc ./fsm/internal/feature/ticket NAME`.
+const (
+	EventAccessApproved  = ticket.EventAccessApproved
+	EventAccessCollected = ticket.EventAccessCollected
+	EventAccessDenied    = ticket.EventAccessDenied
+	EventAccessRequested = ticket.EventAccessRequested
+	KindApproveAccess    = ticket.KindApproveAccess
+	KindCollectAccess    = ticket.KindCollectAccess
+	KindDeleteOffer      = ticket.KindDeleteOffer
+	KindDenyAccess       = ticket.KindDenyAccess
+	KindIssueTicket      = ticket.KindIssueTicket
+	KindPutOffer         = ticket.KindPutOffer
+	KindRedeemTicket     = ticket.KindRedeemTicket
+	KindRequestAccess    = ticket.KindRequestAccess
+	MaxApprovals         = ticket.MaxApprovals
+	MaxReason            = ticket.MaxReason
+	MaxRequests          = ticket.MaxRequests
+	RequestLifetime      = ticket.RequestLifetime
+	TicketVersion        = ticket.TicketVersion
+)
+
+// RequestPath starts the source path of a collected token.
+const RequestPath = token.RequestPath

@@ -22,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
@@ -42,6 +43,7 @@ var features = []core.Feature{
 	wrapping.Feature,
 	leases.Feature,
 	search.Feature,
+	ticket.Feature,
 	notice.Feature,
 	entity.Feature,
 	customer.Feature,

@@ -8,8 +8,10 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -35,6 +37,12 @@ func (m *Machine) Membership() *Membership { return members.Of(m.core) }
 // ExpiringCertificate returns the certificate or issuer of an expiry from DueExpiries.
 func (m *Machine) ExpiringCertificate(e Expiry, now token.Instant) (ListedCertificate, bool) {
 	return notice.ExpiringCertificate(m.core, e, now)
+}
+
+// AccessRequest returns the request of an expiry from DueExpiries. It returns false if that request is no
+// longer pending.
+func (m *Machine) AccessRequest(id token.Accessor, now token.Instant) (AccessRequest, bool) {
+	return ticket.Request(m.core, namespace.Root, id, now)
 }
 
 // NextExpiry returns the earliest deadline of the kind of objects that the notice n watches, such

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -20,6 +21,7 @@ const (
 
 // member is an authenticated member of the organization.
 type member struct {
+	id                 int64 // stays when the user is renamed
 	user, organization string
 	teams              []string // the names and slugs of the GitHub teams
 	policies           []string
@@ -51,6 +53,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 		TokenParams: params, Alias: caller.user, Groups: caller.teams, DisplayName: caller.user,
 		Data:     base64.RawStdEncoding.EncodeToString(sealed),
 		Metadata: map[string]string{"username": caller.user, "org": caller.organization}, InDirectory: true,
+		Account: "github " + strconv.FormatInt(caller.id, 10),
 	}}, nil
 }
 
@@ -68,6 +71,7 @@ func (m *method) authenticate(ctx context.Context, rq *engine.Request, text stri
 		return nil, err
 	}
 	var user struct {
+		ID    int64  `json:"id"`
 		Login string `json:"login"`
 	}
 	found, _, err := gh.get(ctx, "/user", nil, &user)
@@ -77,7 +81,7 @@ func (m *method) authenticate(ctx context.Context, rq *engine.Request, text stri
 	case !found || user.Login == "":
 		return nil, engine.ErrForbidden
 	}
-	caller := &member{user: user.Login, config: c}
+	caller := &member{id: user.ID, user: user.Login, config: c}
 	if err := gh.checkMembership(ctx, caller); err != nil {
 		return nil, err
 	}

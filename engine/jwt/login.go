@@ -153,9 +153,13 @@ func (r *role) loginResponse(ctx context.Context, rq *engine.Request, name strin
 	if err := c.checkBound(r.Bounds.Claims, r.Bounds.Type == boundGlob); err != nil {
 		return nil, engine.Invalid("error validating claims: %v", err)
 	}
+	var account string
+	if rq.Path == "oidc/callback" { // the roles of one provider may take the alias from different claims
+		account = "oidc " + c.text("iss") + " " + cmp.Or(c.text("sub"), user)
+	}
 	return &engine.Response{Login: &engine.Login{
 		TokenParams: r.TokenParams, Alias: user, AliasData: meta, Groups: groups, GroupSource: r.Identity.groupSource(),
-		DisplayName: user, Metadata: meta, Data: name, TrailClaim: c.text(idtoken.TrailClaim),
+		DisplayName: user, Metadata: meta, Data: name, TrailClaim: c.text(idtoken.TrailClaim), Account: account,
 	}}, nil
 }
 

@@ -81,7 +81,7 @@ func (d *directory) loginResponse(rq *engine.Request, name string, user *member)
 		TokenParams: params, Alias: d.aliasOf(name, user), AliasData: map[string]string{"name": name}, Groups: groups,
 		CountedAs: foldName(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name,
 		NotRenewable: !d.canRenew(),
-		InDirectory:  true,
+		InDirectory:  true, Account: user.account(),
 	}
 	rs := &engine.Response{Login: l}
 	if len(user.groups) == 0 {
@@ -93,6 +93,20 @@ func (d *directory) loginResponse(rq *engine.Request, name string, user *member)
 		rs.Warnings = append(rs.Warnings, "this token cannot be renewed: "+notRenewableReason)
 	}
 	return rs, nil
+}
+
+// account returns the user's DN in one spelling, or the alias if the directory has told no DN.
+func (u *member) account() string {
+	dn, err := ldap.ParseDN(u.dn)
+	if err != nil || u.dn == "" {
+		return "ldap " + strings.ToLower(u.alias)
+	}
+	for _, rdn := range dn.RDNs {
+		for _, a := range rdn.Attributes {
+			a.Value = strings.ToLower(prepareName(a.Value))
+		}
+	}
+	return "ldap " + dn.String()
 }
 
 // aliasOf returns the alias of the user who has logged in with name.

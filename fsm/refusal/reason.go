@@ -545,3 +545,31 @@ const (
 
 	AllowanceTooLarge Reason = 2150
 )
+
+// The reasons of tickets, offers and access requests.
+const (
+	TicketsUnsupported      Reason = 2200
+	InvalidTicket           Reason = 2201
+	TicketNotFound          Reason = 2202
+	TicketRotated           Reason = 2203
+	NotOwnLogin             Reason = 2204
+	LoginOfOtherNamespace   Reason = 2205
+	LoginWithLimitedUses    Reason = 2206
+	LoginWithoutAccount     Reason = 2207
+	OfferName               Reason = 2208
+	OfferPolicies           Reason = 2209
+	OfferDuration           Reason = 2210
+	OfferApprovals          Reason = 2211
+	OfferByCollectedToken   Reason = 2212
+	OfferNotFound           Reason = 2213
+	InvalidReason           Reason = 2214
+	RequestDuration         Reason = 2215
+	TooManyRequests         Reason = 2216
+	RequestNotFound         Reason = 2217
+	SelfApproval            Reason = 2218
+	AlreadyApproved         Reason = 2219
+	TooManyApprovals        Reason = 2220
+	CollectorIsNotRequester Reason = 2221
+	RequestSuspended        Reason = 2222
+	NotApproved             Reason = 2223
+)

@@ -549,5 +549,34 @@ var texts = map[Reason]string{
 		"frees none: raise the memory budget, use a role with no_store, or wait until some expire",
 	InvalidNoticeSubject: "a notice has the subject tokens and may have a filter, or has the subject certificates or " +
 		"issuers and may have a mount, role and certificate_name of up to %d bytes, " +
-		"or has the subject customers or budgets and none of these",
+		"or has the subject customers, budgets or requests and none of these",
+
+	// Tickets, offers and access requests.
+	TicketsUnsupported: "tickets and access requests need cluster version %d: finish the upgrade of all servers first",
+	InvalidTicket:      "a ticket needs a purpose in lower-case letters that access requests do not use, and lasts at most %s",
+	TicketNotFound:     "the ticket is unknown, spent, expired or suspended",
+	TicketRotated:      "a ticket cannot be rotated",
+	NotOwnLogin: "this needs a person's own login: a service token with an entity, straight from userpass, LDAP, " +
+		"OIDC or GitHub, that no other token has made or rotated",
+	LoginOfOtherNamespace: "this needs a login of the namespace itself, and the token belongs to another one",
+	LoginWithLimitedUses:  "this needs a login without a limit on its uses",
+	LoginWithoutAccount:   "the login is older than the upgrade, and does not tell its account in the directory: log in again",
+	OfferName:             "the name of an offer has 1 to %d bytes, without slashes and control characters",
+	OfferPolicies:         "an offer needs at least one policy, and never has root or response-wrapping",
+	OfferDuration:         "the max_ttl of an offer is between 1s and %s",
+	OfferApprovals:        "an offer requires 1 to %d approvals",
+	OfferByCollectedToken: "the token of an approved request may not change offers: use your own login",
+	OfferNotFound:         "there is no offer with that name",
+	InvalidReason:         "a reason is a text of at most %d bytes, and a request needs one",
+	RequestDuration:       "the offer allows a ttl between 1s and %s, not %s",
+	TooManyRequests:       "a person may have %d pending access requests: withdraw or collect one",
+	RequestNotFound: "no such access request is pending: it was collected, denied or withdrawn, it or its login has " +
+		"ended, its offer has changed, or the cluster was restored. Ask again",
+	SelfApproval: "nobody approves their own request: your login and the requester's have the same entity, " +
+		"or the same account in a directory",
+	AlreadyApproved:         "you have already approved this request",
+	TooManyApprovals:        "the request already has %d approvals",
+	CollectorIsNotRequester: "only the login that has made a request can collect its token",
+	RequestSuspended:        "a lock or an incident suspends the request",
+	NotApproved:             "the request needs %d approvals by other people whose logins still work, and has %d",
 }

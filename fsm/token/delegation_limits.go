@@ -30,6 +30,9 @@ type Limits struct {
 	Generations int
 	// Addresses reports that every token made by this one stays within its BoundCIDRs.
 	Addresses bool
+	// LoginPolicies is set only in a collected token, which has no descendants. It holds the token policies
+	// of its login. A path that the login's policies deny stays denied, whatever the offer grants.
+	LoginPolicies []string
 }
 
 // RuleSet holds the inline rules of one creation as texts, which package acl parses. Without Allow,

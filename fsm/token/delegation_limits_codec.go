@@ -9,7 +9,8 @@ import (
 // which also serves as the key of their compiled rules. The layout is on disk and on the wire:
 //
 //	limits   = rule sets, ceilings, generations, addresses (numbers) | creator (text) |
-//	           { allow (list) | deny (list) } | { of creator (number) | policies (list) }
+//	           { allow (list) | deny (list) } | { of creator (number) | policies (list) } |
+//	           [ login policies (list) ]
 //	list     = number | { text }
 //	text     = length (number) | bytes
 //	number   = decimal digits | ","
@@ -19,7 +20,7 @@ type PackedLimits string
 
 // Pack returns the stored form of l.
 func (l Limits) Pack() PackedLimits {
-	if len(l.Rules)+len(l.Ceilings)+l.Generations == 0 && !l.Addresses {
+	if len(l.Rules)+len(l.Ceilings)+len(l.LoginPolicies)+l.Generations == 0 && !l.Addresses {
 		return ""
 	}
 	var w packer
@@ -35,6 +36,9 @@ func (l Limits) Pack() PackedLimits {
 	for _, c := range l.Ceilings {
 		w.flag(c.OfCreator)
 		w.list(c.Policies)
+	}
+	if len(l.LoginPolicies) > 0 {
+		w.list(l.LoginPolicies)
 	}
 	return PackedLimits(w.String())
 }
@@ -70,6 +74,7 @@ func (p PackedLimits) Unpack() Limits {
 	for range min(s.Ceilings, len(r.rest)) {
 		l.Ceilings = append(l.Ceilings, Ceiling{OfCreator: r.number() != 0, Policies: r.list()})
 	}
+	l.LoginPolicies = r.list()
 	return l
 }
 

@@ -26,13 +26,23 @@ type Proof struct {
 	// or lifts their restrictions.
 	Pinned bool
 	Groups Texts
+	// Account is a digest of the person's account in a directory or at a provider, or "". It is equal for
+	// all names and login methods that lead to that account, although these may have different entities.
+	Account string
 }
+
+// The flags of a PackedProof.
+const (
+	proofInMeta     = 1 << 0
+	proofHasAccount = 1 << 1
+)
 
 // PackedProof is the stored form of a Proof. It is "" for a token that depends on no login, and for one
 // whose login is unknown: an earlier release or another server has issued it. The layout uses the
 // terms of PackedLimits, and is on disk and on the wire:
 //
-//	proof = mount, group source, methods, metadata, custom (texts) | in meta (number) | [ groups (text) ]
+//	proof = mount, group source, methods, metadata, custom (texts) | flags (number) |
+//	        [ account (text) ] | [ groups (text) ]
 //
 // The last part is present only in a pinned proof.
 type PackedProof string
@@ -52,7 +62,16 @@ func (p Proof) Pack() PackedProof {
 	for _, s := range texts {
 		w.text(s)
 	}
-	w.flag(p.InMeta)
+	flags := 0
+	if p.InMeta {
+		flags |= proofInMeta
+	}
+	if p.Account == "" {
+		w.number(flags)
+	} else {
+		w.number(flags | proofHasAccount)
+		w.text(p.Account)
+	}
 	if p.Pinned {
 		w.text(string(p.Groups))
 	}
@@ -64,7 +83,12 @@ func (p PackedProof) Unpack() Proof {
 	r := unpacker{rest: string(p)}
 	proof := Proof{
 		Mount: r.text(), GroupSource: r.text(), Methods: Texts(r.text()),
-		Metadata: Pairs(r.text()), Custom: Pairs(r.text()), InMeta: r.number() != 0,
+		Metadata: Pairs(r.text()), Custom: Pairs(r.text()),
+	}
+	flags := r.number()
+	proof.InMeta = flags&proofInMeta != 0
+	if flags&proofHasAccount != 0 {
+		proof.Account = r.text()
 	}
 	proof.Pinned = r.rest != ""
 	if proof.Pinned {

@@ -71,8 +71,9 @@ func describeRule(calendar token.Calendar, r *policy.Rule) string {
 
 // PolicyList holds the names of a list of policies, and those of them that exist.
 type PolicyList struct {
-	Names    []string
-	Existing []policy.Policy
+	Names      []string
+	Existing   []policy.Policy
+	OnlyDenies bool // see Ceiling
 }
 
 // Holder has all that decides the requests of a token; see Limit.
@@ -171,7 +172,7 @@ func (c *Change) compile(h Holder, version policy.Policy) *ACL {
 	}
 	var ceilings []Ceiling
 	for _, list := range h.Ceilings {
-		ceilings = append(ceilings, Ceiling{ACL: compileList(list)})
+		ceilings = append(ceilings, Ceiling{ACL: compileList(list), OnlyDenies: list.OnlyDenies})
 	}
 	return Limit(compileList(h.Own), h.Rules, ceilings, 0)
 }

@@ -20,6 +20,10 @@ type ACL struct {
 	limits  *limits  // nil for most; see Limit
 	creator Identity // see ForCreator
 	prefix  string   // see Below
+	// namespaceEnd is the length of the namespace's path in the paths that the rules see. A ceiling has it
+	// without the prefix.
+	namespaceEnd int
+	onlyDenies   bool // see Ceiling
 }
 
 // permission is the merged rule of all policies for one pattern.

@@ -20,6 +20,8 @@ type Ceiling struct {
 	ACL *ACL
 	// OfCreator reports that its templates use the identity of ForCreator, and not that of For.
 	OfCreator bool
+	// OnlyDenies makes the ceiling allow everything but the paths that it denies.
+	OnlyDenies bool
 }
 
 // Limit returns an ACL that allows only what own, each set of rules and each ceiling allow. All
@@ -58,6 +60,8 @@ func (a *ACL) ceiling(i int) ACL {
 	c := a.limits.ceilings[i]
 	bound := *c.ACL
 	bound.identity = a.identity
+	bound.namespaceEnd = a.namespaceEnd
+	bound.onlyDenies = c.OnlyDenies
 	if c.OfCreator {
 		bound.identity = a.creator
 	}

@@ -167,6 +167,17 @@ func (a *ACL) permissionFor(path string, list bool) *permission {
 
 // ruleFor is permissionFor with the deciding pattern.
 func (a *ACL) ruleFor(path string, list bool) match {
+	m := a.findRule(path, list)
+	if a.onlyDenies && (m.permission == nil || m.bits&policy.Deny == 0) {
+		return exactMatch(path, &everyPermission)
+	}
+	return m
+}
+
+// everyPermission is never modified.
+var everyPermission = permission{bits: everyCapability}
+
+func (a *ACL) findRule(path string, list bool) match {
 	path = strings.TrimLeft(path, "/")
 	bare, folder := strings.CutSuffix(path, "/")
 	folder = folder && list
@@ -185,12 +196,12 @@ func (a *ACL) ruleFor(path string, list bool) match {
 		return m
 	}
 	if !folder {
-		return a.findWildcard(path, templates).ifNamed(path)
+		return a.ifNamed(a.findWildcard(path, templates), path, false)
 	}
 	if m := a.findExact(bare, templates[withSlash:]); m.permission != nil {
 		return m
 	}
-	return a.findList(path, [2][]match{templates[:withSlash], templates[withSlash:]})
+	return a.ifNamed(a.findList(path, [2][]match{templates[:withSlash], templates[withSlash:]}), path, true)
 }
 
 // allowsWrapTTL reports whether the wrapping TTL of r is within the bounds. Merged bounds may

@@ -43,7 +43,7 @@ func (a *ACL) ownForbids(r *Request) bool {
 // Covers reports whether a rule of a policy or of a ceiling matches the path of r, whatever it grants.
 func (a *ACL) Covers(r Request) bool {
 	r.Path = a.ruled(r.Path)
-	covers := func(one *ACL) bool { return one.permissionFor(r.Path, r.Op == List) != nil }
+	covers := func(one *ACL) bool { return !one.onlyDenies && one.permissionFor(r.Path, r.Op == List) != nil }
 	if covers(a) {
 		return true
 	}

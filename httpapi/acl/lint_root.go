@@ -52,6 +52,10 @@ var rootGrants = []rootGrant{
 		patterns: []string{"sys/grove/undo/+"}, start: "sys/grove/undo/",
 		reason: undoReason, sudo: true, rootOnly: true,
 	},
+	{
+		patterns: []string{OffersPath + "/+"}, start: OffersPath,
+		reason: "an offer of any name can hand out every policy", assigns: true,
+	},
 }
 
 // rootReason returns why r can amount to root, or "". partial reports that r selects objects by the start

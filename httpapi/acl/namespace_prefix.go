@@ -11,6 +11,7 @@ func (a *ACL) Below(prefix string) *ACL {
 	}
 	below := *a
 	below.prefix = prefix
+	below.namespaceEnd = len(prefix)
 	return &below
 }
 

@@ -139,7 +139,7 @@ func (q *question) judgePolicies() *Answer {
 		}
 	case rt.Enters(request.BySudo) && a.Allowed && !x.Sudo:
 		a.Allowed, a.Reason = false, MissingSudo
-	case q.isExternal() && withheldGroupObstacle(q) == nil: // that refusal has a reason of its own
+	case q.isExternal() && withheldGroupObstacle(q) == nil && loginDenyObstacle(q) == nil: // those have own reasons
 		a.applyGateway(q.gatewayGrants(s.Record.Policies, token.Limits{}), x.Conditional())
 	}
 	return a

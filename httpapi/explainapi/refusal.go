@@ -111,7 +111,7 @@ func (q *question) Permitted() bool {
 		}
 		return false
 	}
-	q.refusal = cmp.Or(inlineRuleObstacle(q), withheldGroupObstacle(q), ancestorObstacle(q), metadataObstacle(q))
+	q.refusal = cmp.Or(inlineRuleObstacle(q), withheldGroupObstacle(q), loginDenyObstacle(q), ancestorObstacle(q), metadataObstacle(q))
 	return q.refusal == nil
 }
 

@@ -44,6 +44,9 @@ func (a *Answer) namedGrantSentence() string {
 	} else if strings.HasSuffix(start, "/") {
 		start += "*"
 	}
-	return fmt.Sprintf("Only a rule that spells out this path grants it, and a wider pattern such as * or sys/* does not. "+
-		"Add a rule for %q with the capabilities read, update and sudo.", start)
+	const named = "Only a rule that spells out this path grants it, and a wider pattern such as * or sys/* does not. "
+	if acl.IsAccessPath(a.Path) {
+		return fmt.Sprintf(named+"Add a rule for %q.", a.Path)
+	}
+	return fmt.Sprintf(named+"Add a rule for %q with the capabilities read, update and sudo.", start)
 }

@@ -32,6 +32,22 @@ func withheldGroupObstacle(q *question) *Refusal {
 	return nil
 }
 
+// LoginDeny is the reason for a refusal by a deny of the login behind a collected token.
+const LoginDeny acl.Reason = "login_deny"
+
+func loginDenyObstacle(q *question) *Refusal {
+	for _, limit := range q.subject.policies.Denying {
+		x := limit.Explain(q.anyCase(), q.aclRequest())
+		if x.Reason == acl.DenyRule || x.Reason == acl.DenyWithoutValue {
+			return &Refusal{
+				Kind: LoginDeny, Policies: limit.Names, Rules: q.readable(x.Rules),
+				Message: "a policy of the login that has asked for this token denies the path, and no offer lifts that",
+			}
+		}
+	}
+	return nil
+}
+
 // warnOfWithheldPolicies names the policies of the entity's groups that the token does not have.
 func warnOfWithheldPolicies(rq *request.Context, p *request.TokenPolicies) {
 	warnOfScope(rq, p)

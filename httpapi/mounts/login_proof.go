@@ -1,6 +1,8 @@
 package mounts
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"maps"
 
 	"github.com/tokengrove/grove/engine"
@@ -20,6 +22,10 @@ func proofOf(l *engine.Login, claim *request.EntityClaim, rec *token.Record, met
 	}
 	if p.Pinned = l.SharedAlias; p.Pinned {
 		p.Groups = claim.Reported
+	}
+	if l.Account != "" && claim.StoresAccount && rec.Type != token.Batch {
+		digest := sha256.Sum256([]byte(l.Account))
+		p.Account = base64.RawURLEncoding.EncodeToString(digest[:12])
 	}
 	// A batch token has no children that would need a copy.
 	if p.InMeta = rec.Type == token.Batch && maps.Equal(c.Metadata, rec.Meta); !p.InMeta {

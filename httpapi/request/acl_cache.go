@@ -145,6 +145,10 @@ func (c *aclCache) compileAndStore(r *rights, p *loadedRights) *acl.ACL {
 			})
 			e.bytes += cachedACLBytes
 		}
+		for _, one := range p.denying {
+			ceilings = append(ceilings, acl.Ceiling{ACL: c.compile(e, one.policySet, r.anyCase), OnlyDenies: true})
+			e.bytes += cachedACLBytes
+		}
 		e.acl = acl.Limit(e.acl, p.rules, ceilings, r.anyCase)
 	}
 	c.store(e)
@@ -238,6 +242,10 @@ func appendCacheKey(b []byte, r *rights) []byte {
 		return b
 	}
 	b = appendNames(appendNames(b, r.withheld), r.creatorWithheld)
+	b = binary.AppendUvarint(b, uint64(len(r.denying)))
+	for _, names := range r.denying {
+		b = appendNames(b, names)
+	}
 	b = binary.AppendUvarint(b, uint64(len(r.scopes)))
 	for _, scope := range r.scopes {
 		b = appendNames(appendNames(b, scope), r.unscoped)

@@ -85,7 +85,7 @@ func (u UndoRecorder) endedBy(c fsm.Command) destruction {
 		}
 		return destruction{fsm.EndsOther, "delete", rq.Path}
 	case *fsm.DeleteEntityAlias, *fsm.DeleteGroupAlias, *fsm.DeletePlan, *fsm.DeleteMFAMethod, *fsm.DeleteMFAEnforcement,
-		*fsm.DeleteNotice:
+		*fsm.DeleteNotice, *fsm.DeleteOffer:
 		return destruction{fsm.EndsOther, "delete", rq.Path}
 	case *fsm.PutSetting:
 		if rq.Op == acl.Delete {

@@ -72,6 +72,8 @@ type rights struct {
 	scopes [][]string
 	// unscoped holds the policies that would apply without any scope. It is set only with scopes.
 	unscoped []string
+	// denying holds lists of policies of which only the denies count; see deniesOfLogin.
+	denying [][]string
 	// creator is the entity for the ceilings with token.Ceiling.OfCreator, or "". The next fields hold
 	// the proof of the login, and the effectivePolicies of that entity.
 	creator                       string
@@ -80,7 +82,7 @@ type rights struct {
 }
 
 // hasLimits reports whether limits or withheld policies may refuse a request that r.names allows.
-func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0 }
+func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0 || r.denying != nil }
 
 // effectiveRights adds the limits of a token to its effectivePolicies.
 func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) rights {
@@ -92,6 +94,9 @@ func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) 
 	if rec.Limits == "" {
 		return r
 	}
+	if rec.IsCollected() {
+		r.denying = n.deniesOfLogin(v, rec)
+	}
 	summary := rec.Limits.Summary()
 	r.ceilings = summary.Ceilings > 0 && v.EnforcesCeilings()
 	if r.ceilings || summary.RuleSets > 0 {
@@ -101,6 +106,17 @@ func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) 
 		n.setCreator(&r, v, rec)
 	}
 	return r
+}
+
+// deniesOfLogin returns the lists of policies that decide the requests of the login behind a collected token.
+// Merged with the offer's policies, a deny of the login would yield to a rule with a longer path.
+func (n *Node) deniesOfLogin(v fsm.ScopeView, rec *token.Record) [][]string {
+	login := token.Record{Policies: rec.Limits.Unpack().LoginPolicies, Login: rec.Login, Constraints: rec.Constraints}
+	names, withheld := n.effectivePolicies(v, &login)
+	if len(withheld) == 0 {
+		return [][]string{names}
+	}
+	return [][]string{names, wire.Union(names, withheld)}
 }
 
 func (n *Node) setCreator(r *rights, v fsm.ScopeView, rec *token.Record) {
@@ -129,6 +145,7 @@ type loadedRights struct {
 	// withheld holds further lists of policies, each of which must allow a request: the token's own
 	// policies and each ceiling together with their withheld policies, and the policies of each scope.
 	withheld []loadedCeiling
+	denying  []loadedCeiling
 }
 
 type loadedCeiling struct {
@@ -166,6 +183,9 @@ func (r *rights) load(v fsm.ScopeView, local token.Instant) *loadedRights {
 	}
 	addWithheld(r.names, r.withheld, false)
 	addScoped(nil, false)
+	for _, names := range r.denying {
+		l.denying = append(l.denying, loadedCeiling{policySet: loadPolicies(v, names, now)})
+	}
 	if !r.ceilings {
 		return l
 	}
@@ -306,6 +326,8 @@ type TokenPolicies struct {
 	// creator; see effectivePolicies.
 	Withheld      []TokenPolicies
 	WithheldNames []string
+	// Denying holds the lists of the login behind a collected token. Only their denies count.
+	Denying []TokenPolicies
 	// Scope is that of the token. WithheldNames lacks the policies outside of it.
 	Scope []string
 }
@@ -321,6 +343,7 @@ func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 		}
 		p.Ceilings = p.describe(loaded.ceilings, creator)
 		p.Withheld = p.describe(loaded.withheld, creator)
+		p.Denying = p.describe(loaded.denying, creator)
 		p.Scope = rec.Constraints.Scope()
 		p.WithheldNames = WithinScope(r.withheld, p.Scope)
 	})
@@ -345,6 +368,9 @@ func (p TokenPolicies) Holder() acl.Holder {
 	for _, limit := range slices.Concat(p.Ceilings, p.Withheld) {
 		h.Ceilings = append(h.Ceilings, acl.PolicyList{Names: limit.Names, Existing: limit.existing})
 	}
+	for _, limit := range p.Denying {
+		h.Ceilings = append(h.Ceilings, acl.PolicyList{Names: limit.Names, Existing: limit.existing, OnlyDenies: true})
+	}
 	return h
 }
 
@@ -363,7 +389,7 @@ func (p TokenPolicies) textSize() (size int) {
 			size += len(rule)
 		}
 	}
-	for _, limit := range slices.Concat(p.Ceilings, p.Withheld) {
+	for _, limit := range slices.Concat(p.Ceilings, p.Withheld, p.Denying) {
 		size += limit.textSize()
 	}
 	return size

@@ -56,6 +56,8 @@ type EntityClaim struct {
 	Changes bool
 	// StoresProof reports that the cluster has reached fsm.ProofVersion.
 	StoresProof bool
+	// StoresAccount reports that it has reached fsm.TicketVersion.
+	StoresAccount bool
 }
 
 // Claim completes c, a login method's description of a user, with the entity and its
@@ -68,6 +70,9 @@ func (es Entities) Claim(c identity.Claim) (claim *EntityClaim, err error) {
 	es.rq.Scope().View(func(v fsm.ScopeView) {
 		if v.ClusterVersion() >= fsm.IdentityVersion {
 			claim, err = es.previewClaim(v.Identities(), c, v.ClusterVersion() >= fsm.ProofVersion)
+		}
+		if claim != nil {
+			claim.StoresAccount = v.ClusterVersion() >= fsm.TicketVersion
 		}
 	})
 	if reserved, err := es.rq.Memory().awaitGroupMemory(); err != nil {

@@ -157,9 +157,10 @@ func (a Admission) Pass() (Gate, error) {
 }
 
 // checkToken refuses a token that is unknown, expired, revoked or used up, or whose key is replaced.
+// It also refuses a ticket, which a request can only name by its accessor.
 func checkToken(a Admission) error {
 	switch {
-	case a.Token != nil:
+	case a.Token != nil && !a.Token.IsTicket():
 		return nil
 	case a.NamespaceRefusal != nil:
 		return a.NamespaceRefusal

@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -73,6 +74,14 @@ func (m *Machine) decisionStale(
 	}
 	r, ok := c.(StaleChecker)
 	return ok && r.Stale(m, epoch)
+}
+
+// AuthorizationChanged reports whether a decision at epoch about the rights of the stored token ref is
+// outdated. It is for a token other than the caller. c is the command that the token would send, or nil.
+func (m *Machine) AuthorizationChanged(c Command, ref forest.Ref, epoch uint64) bool {
+	t := m.Tokens.Forest.Token(ref)
+	home := namespace.Of(t.Path())
+	return m.decisionStale(c, epoch, home, t.Login(), t.AnyPolicy) || m.ceilingsChanged(t.Limits(), home, t.Login(), epoch)
 }
 
 // PoliciesChanged reports whether one of the named policies may have changed after epoch.

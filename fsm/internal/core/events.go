@@ -69,6 +69,14 @@ type EventDetail struct {
 	Customer string `json:"customer,omitempty"`
 	Plan     string `json:"plan,omitempty"`
 
+	Offer   string `json:"offer,omitempty"`
+	Request string `json:"request_id,omitempty"`   // of an access request
+	Reason  string `json:"reason,omitempty"`       // a person's own text
+	Entity  string `json:"by_entity_id,omitempty"` // has asked, decided or collected
+	// By and Requester are the display names of the acting login, and of the one that has asked.
+	By        string `json:"by,omitempty"`
+	Requester string `json:"requester,omitempty"`
+
 	Serial   string `json:"serial_number,omitempty"`
 	IssuedAt string `json:"request_path,omitempty"` // of the request that stored the certificate
 
@@ -84,7 +92,8 @@ type EventDetail struct {
 func (e *Event) Size() int {
 	if d := e.Detail; d != nil {
 		return e.Token.Size() + len(d.Prefix) + len(d.Filter) + len(d.Lock) + len(d.Lease) + len(d.Policy) +
-			len(d.Serial) + len(d.IssuedAt) + len(d.Customer) + len(d.Plan) + len(d.Address) + len(d.Namespace)
+			len(d.Serial) + len(d.IssuedAt) + len(d.Customer) + len(d.Plan) + len(d.Address) + len(d.Namespace) +
+			len(d.Offer) + len(d.Request) + len(d.Reason) + len(d.Entity) + len(d.By) + len(d.Requester)
 	}
 	return e.Token.Size()
 }

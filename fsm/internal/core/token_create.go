@@ -143,16 +143,21 @@ func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 	rec.Renewed = 0
 	rec.Deadline = deadlineOf(&rec, x.At)
 	// scope: a new hash and a new accessor must be unique in the cluster.
-	ref, r := m.InsertToken(&rec, parent, holder)
+	return m.AddToken(&rec, parent, holder)
+}
+
+// AddToken is InsertToken for a new token, with its event. The caller has checked and completed rec.
+func (m *Machine) AddToken(rec *token.Record, parent, holder forest.Ref) Result {
+	ref, r := m.InsertToken(rec, parent, holder)
 	if r.Code != 0 {
 		return r
 	}
 	if m.Dedup.Answers.Len() > 0 {
-		// scope: the records of any earlier token with this hash must go.
+		// The records of any earlier token with this hash must go.
 		m.Dedup.Answers.Drop(rec.Hash)
 	}
 	m.Meta.Events.AddToken(EventTokenCreated, "", m.Tokens.Forest.Token(ref))
-	return Result{Token: &rec}
+	return Result{Token: rec}
 }
 
 // assignConstraints adds the constraints of the caller to rec. Neither sudo nor a role lifts them.

@@ -124,6 +124,8 @@ func (c *RotateToken) check(m *core.Machine, rec *token.Record, last *core.Rotat
 	switch overlaps := last.Overlaps(ts.Meta.At); {
 	case core.IsWrapping(rec):
 		r = core.Refuse(core.Invalid, refusal.WrappingTokenRotated)
+	case rec.IsTicket():
+		r = core.Refuse(core.Invalid, refusal.TicketRotated)
 	case rec.UseLimited() && rec.UsesLeft == 0:
 		r = core.Refuse(core.Invalid, refusal.RotationWithLastUse)
 	case c.Reissue && !overlaps:

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -52,7 +53,7 @@ func (n *Notice) check(prepared *core.Preselection, knowsFields func(*filter.Fil
 	switch {
 	case n.Name == "" || len(n.Name) > maxNoticeName:
 		return refusal.New(refusal.NoticeName, maxNoticeName)
-	case n.Before < time.Second && !n.Certificates.OfLowBudgets() || n.Before < 0 || n.Before > core.MaxLife:
+	case n.Before < time.Second && !n.Certificates.DueAtOnce() || n.Before < 0 || n.Before > core.MaxLife:
 		return refusal.New(refusal.NoticeLeadTime)
 	case len(n.Receiver) > maxNoticeReceiver:
 		return refusal.New(refusal.NoticeReceiverTooLarge, len(n.Receiver), maxNoticeReceiver)
@@ -131,6 +132,9 @@ func (*PutNotice) GoingBack(*core.Machine) core.Outcome { return core.RemovalsHo
 func (c *PutNotice) Sender() core.Caller                { return c.Caller }
 
 func (c *PutNotice) Needs() core.Requirement {
+	if c.Notice.Certificates.Subject == NoticeOfRequests {
+		return core.Since(ticket.TicketVersion, refusal.TicketsUnsupported)
+	}
 	if c.Notice.Certificates.OfLowBudgets() {
 		return core.NeedsCustomers
 	}
@@ -239,6 +243,8 @@ func DueExpiries(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expir
 	switch n.Certificates.Subject {
 	case NoticeOfCustomers, NoticeOfBudgets:
 		return dueBudgets(f, n, now), nil
+	case NoticeOfRequests:
+		return dueRequests(f, n, now), nil
 	case NoticeOfCertificates, NoticeOfIssuers:
 		return dueCertificates(search.New(f, now), n), nil
 	}

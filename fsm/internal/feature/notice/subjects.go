@@ -1,6 +1,7 @@
 package notice
 
 import (
+	"cmp"
 	"encoding/base64"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -17,6 +19,7 @@ const (
 	NoticeOfIssuers      = "issuers"
 	NoticeOfCustomers    = "customers" // each EventBudgetLow of a customer
 	NoticeOfBudgets      = "budgets"   // each EventBudgetLow of a budget without a plan
+	NoticeOfRequests     = "requests"  // each pending access request of the root namespace
 )
 
 // maxNoticeSelector bounds each text of a NoticeCertificates.
@@ -25,7 +28,7 @@ const maxNoticeSelector = 256
 // NoticeCertificates selects the certificates of a notice, as CertificateQuery does. The CBOR keys are
 // on disk: never reuse one.
 type NoticeCertificates struct {
-	Subject string `cbor:"1,keyasint"` // NoticeOfCertificates, NoticeOfIssuers, NoticeOfCustomers or NoticeOfBudgets
+	Subject string `cbor:"1,keyasint"` // NoticeOfCertificates, or another of those constants
 	Mount   string `cbor:"2,keyasint,omitempty"`
 	Role    string `cbor:"3,keyasint,omitempty"`
 	Name    string `cbor:"4,keyasint,omitempty"`
@@ -36,17 +39,22 @@ func (n NoticeCertificates) OfLowBudgets() bool {
 	return n.Subject == NoticeOfCustomers || n.Subject == NoticeOfBudgets
 }
 
+// DueAtOnce reports whether the notice announces its subjects when they appear, and not before their end.
+func (n NoticeCertificates) DueAtOnce() bool {
+	return n.OfLowBudgets() || n.Subject == NoticeOfRequests
+}
+
 // TimeOfDeadlines returns an instant in the time of the notice's deadlines. Certificates and the periods of
 // budgets end at dates, and tokens at instants.
 func (n NoticeCertificates) TimeOfDeadlines(calendar token.Calendar, at token.Instant) token.Instant {
-	if n.Subject == "" {
+	if n.Subject == "" || n.Subject == NoticeOfRequests {
 		return at
 	}
 	return calendar.Date(at)
 }
 
 func (n NoticeCertificates) valid() bool {
-	return n == NoticeCertificates{} || n.OfLowBudgets() && n == NoticeCertificates{Subject: n.Subject} ||
+	return n == NoticeCertificates{} || n.DueAtOnce() && n == NoticeCertificates{Subject: n.Subject} ||
 		(n.Subject == NoticeOfCertificates || n.Subject == NoticeOfIssuers) &&
 			max(len(n.Mount), len(n.Role), len(n.Name)) <= maxNoticeSelector
 }
@@ -84,6 +92,11 @@ func NextExpiry(m *core.Machine, n *Notice) token.Instant {
 	switch n.Certificates.Subject {
 	case NoticeOfCustomers, NoticeOfBudgets:
 		return 1 // a low budget is due at once
+	case NoticeOfRequests:
+		if ticket.HasRequests(m) {
+			return 1
+		}
+		return 0
 	case NoticeOfCertificates, NoticeOfIssuers:
 		return m.Calendar().InstantOfDate(leases.CertificatesOf(m).Table.NextExpiry())
 	}
@@ -108,4 +121,15 @@ func dueBudgets(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expiry
 		}
 	}
 	return slices.DeleteFunc(due, n.HasSent)
+}
+
+// dueRequests is DueExpiries for a notice of access requests.
+func dueRequests(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expiry) {
+	ticket.VisitRequests(f, func(id token.Accessor, deadline token.Instant) {
+		if e := (Expiry{id, deadline}); deadline > max(f.Header().At, now) && !n.HasSent(e) {
+			due = append(due, e)
+		}
+	})
+	slices.SortStableFunc(due, func(a, b Expiry) int { return cmp.Compare(a.Deadline, b.Deadline) })
+	return due
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -43,6 +44,7 @@ func newNamespaceLoss(u *undoNotes, id namespace.ID) loss {
 	policyKeys, roleKeys := m.Rules.KeysIn(id)
 	l.addRules(m, policies, policyKeys)
 	l.addRules(m, tokenRoles, roleKeys)
+	l.addRules(m, offers, id.Keys(ticket.OffersOf(m).Names(id)))
 	for path, mt := range namespace.Entries(m.Mounts.Enabled, id) {
 		if path == core.TokenMount {
 			l.first.TokenStore, l.stored = mt, m.Mounts.Storage(mt.UUID)

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 )
 
@@ -29,6 +30,11 @@ var (
 	tokenRoles = &namedKind{"token_role", func(m *core.Machine, name string) core.Command {
 		r, exists := m.Rules.Role(name)
 		return commandIf(exists, &core.PutRole{Role: r})
+	}}
+	// offers return only with their namespace.
+	offers = &namedKind{ticket.ChangeOfOffer, func(m *core.Machine, name string) core.Command {
+		o, exists := ticket.OffersOf(m).Get(name)
+		return commandIf(exists, &ticket.PutOffer{Offer: o})
 	}}
 	rateQuotas = &namedKind{"rate_quota", func(m *core.Machine, name string) core.Command {
 		q, exists := ratequota.Of(m).Get(name)

@@ -65,6 +65,8 @@ func (s *tokenSteps) add(t *lostToken, past *forest.LiveView) {
 		return s.reopened[id] || s.History.Tokens.Budgets.Table.Has(id)
 	})
 	switch {
+	case next.Record.IsTicket():
+		t.verdict = spentTicket
 	case !s.History.Namespaces.Table.IsWhole(next.Record.Namespace()):
 		t.verdict = verdicts[namespaceMissing]
 	case s.History.Identities().Standing(next.Record.Login.Entity) == identity.Deleted:

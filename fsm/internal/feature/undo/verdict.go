@@ -30,6 +30,7 @@ var (
 	endedAgain   = away(restore.AwayEnded, "an earlier undo has returned it, and it has ended since")
 	parentEnded  = away(restore.AwayEnded, "its parent has ended")
 	ownerDeleted = away(restore.AwayEnded, "its entity was deleted")
+	spentTicket  = away(restore.AwayEnded, "it is a ticket, which could have its effect twice: ask again")
 	contended    = away(restore.AwayUnknown, "other requests that may concern it kept arriving: repeat the undo")
 	unsettled    = away(restore.AwayUnknown, "its parent was revoked alone, and it does not store what it inherits: undo that revocation first")
 	noCeilings   = away(restore.AwayUnknown, "the delegation switch was turned on since, and it may lack its ceilings")
