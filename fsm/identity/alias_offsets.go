@@ -12,18 +12,40 @@ type aliasOffsets []uint32
 // longAliases is the size in bytes above which a list of aliases has offsets. keyBytes covers their memory.
 const longAliases = 2048
 
-// setAliasOffsets follows each write of a slot.
+// setAliasOffsets computes the offsets of a slot from its whole list.
 func (s *Store) setAliasOffsets(at slot, as Aliases) {
 	if len(as) <= longAliases {
 		delete(s.aliasOffsets, at)
 		return
 	}
-	offsets := s.aliasOffsets[at][:0]
+	s.aliasOffsets[at] = offsetsOf(as, 0)
+}
+
+// offsetsOf returns the offsets of the part of a list that begins at start.
+func offsetsOf(part Aliases, start int) (offsets aliasOffsets) {
 	var a Alias
-	for d := (decoder{string(as)}); d.more(); d.alias(&a) {
-		offsets = append(offsets, uint32(len(as)-len(d.rest)))
+	for d := (decoder{string(part)}); d.more(); d.alias(&a) {
+		offsets = append(offsets, uint32(start+len(part)-len(d.rest)))
 	}
-	s.aliasOffsets[at] = offsets
+	return offsets
+}
+
+// replace updates the offsets in place for a list in which added has replaced removed at start.
+func (offsets aliasOffsets) replace(start int, removed, added Aliases) aliasOffsets {
+	first, _ := slices.BinarySearch(offsets, uint32(start))
+	end, _ := slices.BinarySearch(offsets, uint32(start+len(removed)))
+	for i := end; i < len(offsets); i++ {
+		offsets[i] = uint32(int(offsets[i]) + len(added) - len(removed))
+	}
+	return slices.Replace(offsets, first, end, offsetsOf(added, start)...)
+}
+
+// countAliases is Aliases.Len for the aliases that a slot holds.
+func (s *Store) countAliases(at slot, as Aliases) int {
+	if len(as) <= longAliases {
+		return as.Len()
+	}
+	return len(s.aliasOffsets[at])
 }
 
 // aliasOn is Aliases.On for the aliases that a slot holds.

@@ -25,6 +25,9 @@ func (s *Store) checkEntities(epoch uint64) error {
 				return fmt.Errorf("the index lacks a key of entity %s", e.ID)
 			}
 		}
+		if len(e.Aliases) > longAliases && !slices.Equal(s.aliasOffsets[at], offsetsOf(e.Aliases, 0)) {
+			return fmt.Errorf("the offsets of the aliases of entity %s are wrong", e.ID)
+		}
 		for key := range e.groups.All {
 			if _, listed := s.groups.members[key][at]; !listed {
 				return fmt.Errorf("entity %s and the group with the key %s disagree about its membership", e.ID, key)

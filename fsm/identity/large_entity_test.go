@@ -74,3 +74,57 @@ func TestMergePacksTheTargetOnce(t *testing.T) {
 	}
 	f.must(f.restored().Check(f.epoch))
 }
+
+func BenchmarkFillEntityWithAliases(b *testing.B) {
+	for _, count := range []int{1024, 2048, maxAliases} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			for b.Loop() {
+				newFixture(b).entityWithAliases(count)
+			}
+		})
+	}
+}
+
+func BenchmarkFillEntityBySingleMerges(b *testing.B) {
+	for _, count := range []int{1024, 2048, 4096, maxMerged} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			for b.Loop() {
+				f := newFixture(b)
+				to := f.entity()
+				for range count {
+					f.must(f.Merge(&Merge{To: to, From: []ID{f.entity()}}, f.stamp()))
+				}
+			}
+		})
+	}
+}
+
+// Check compares the index, the offsets and the footprint with those of the whole entity.
+func TestKeysFollowRandomChangesOfLongLists(t *testing.T) {
+	f := newFixture(t)
+	random := rand.New(f.random)
+	id, _ := f.entityWithAliases(40)
+	texts := []Pairs{"", "", PackPairs(map[string]string{"k": "v"}), PackPairs(map[string]string{"k": aliasExtension})}
+	for range 2000 {
+		e, _ := f.Entity(id)
+		for range random.IntN(3) {
+			mount := numberedMount(random.IntN(60))
+			a, exists := e.Aliases.On(mount)
+			switch {
+			case !exists:
+				e.Aliases = e.Aliases.with(Alias{ID: f.id(), Mount: mount, Name: "alice"})
+			case random.IntN(2) == 0:
+				f.dropAlias(&e, mount)
+			default:
+				a.Name = []string{"alice", "carol"}[random.IntN(2)]
+				a.Custom, a.LoginCustom = texts[random.IntN(len(texts))], texts[random.IntN(len(texts))]
+				e.Aliases = e.Aliases.with(a)
+			}
+		}
+		if random.IntN(20) == 0 {
+			e.Merged = e.Merged.with(f.id(), f.id())
+		}
+		f.put(&e)
+		f.must(f.Check(f.epoch))
+	}
+}

@@ -148,21 +148,40 @@ func (s *Store) NewEntityNameAt(prefix string, id ID) string {
 // put adds an entity, or replaces the one with its ID.
 func (s *Store) put(e *Entity) {
 	old, at := s.findID(e.ID)
-	var buffers [2][8]uint64
-	before, after := buffers[0][:0], s.appendHashes(buffers[1][:0], e)
 	if at == 0 {
 		at = s.records.allocate()
 		s.byNamespace.add(e.Name, e.ID)
+		var buffer [8]uint64
+		s.reindex(at, nil, s.appendHashes(buffer[:0], e))
+		s.setAliasOffsets(at, e.Aliases)
 	} else {
-		before = s.appendHashes(before, &old)
-		s.countEntity(old.Name, entityFootprint(s.records.at(at), len(before), &old), -1)
+		s.countEntity(old.Name, entityFootprint(s.records.at(at), s.countKeys(at, &old), &old), -1)
+		s.replaceKeys(at, old, *e)
 	}
-	s.reindex(at, before, after)
-	s.setAliasOffsets(at, e.Aliases)
 	s.groups.moveMember(at, old.groups, e.groups)
 	s.scratch = e.encode(s.scratch[:0])
 	s.records.set(at, record{string(s.scratch), e.LastLogin})
-	s.countEntity(e.Name, entityFootprint(s.records.at(at), len(after), e), 1)
+	s.countEntity(e.Name, entityFootprint(s.records.at(at), s.countKeys(at, e), e), 1)
+}
+
+// replaceKeys updates the index and the offsets of a slot. It hashes only the changed parts of the lists.
+func (s *Store) replaceKeys(at slot, before, after Entity) {
+	aliases := after.Aliases
+	var start int
+	before.Merged, after.Merged = changedIDs(before.Merged, after.Merged)
+	start, before.Aliases, after.Aliases = changedAliases(before.Aliases, aliases, s.aliasOffsets[at])
+	var buffers [2][8]uint64
+	s.reindex(at, s.appendHashes(buffers[0][:0], &before), s.appendHashes(buffers[1][:0], &after))
+	if offsets, ok := s.aliasOffsets[at]; ok && len(aliases) > longAliases {
+		s.aliasOffsets[at] = offsets.replace(start, before.Aliases, after.Aliases)
+	} else {
+		s.setAliasOffsets(at, aliases)
+	}
+}
+
+// countKeys returns the number of hashes that appendHashes has for the entity that a slot holds.
+func (s *Store) countKeys(at slot, e *Entity) int {
+	return 2 + e.Merged.Len() + 2*s.countAliases(at, e.Aliases)
 }
 
 // remove takes a stored entity out of the table and the indexes.
