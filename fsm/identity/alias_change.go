@@ -46,12 +46,19 @@ func (s *Store) PutAlias(c *AliasChange, stamp Stamp) error {
 	if err != nil {
 		return err
 	}
-	if other, taken := e.Aliases.On(c.Mount); taken && other.ID != a.ID {
+	_, at := s.findID(e.ID)
+	start, count := s.seekAlias(at, e.Aliases, c.Mount), s.countAliases(at, e.Aliases)
+	other, taken := e.Aliases[start:].On(c.Mount)
+	if taken && other.ID != a.ID {
 		return refusal.New(refusal.SecondAliasForMount, e.ID, c.Mount)
+	}
+	if !taken && former.ID != e.ID {
+		count++
 	}
 	if a.Mount != c.Mount || aliasKey(c.Mount, a.Name) != aliasKey(c.Mount, c.Name) {
 		if a.forgetLogins(); former.ID == e.ID {
 			s.dropAlias(&e, a.Mount)
+			start = 0 // the positions have changed
 		}
 	}
 	moved := !c.Create && former.ID != e.ID
@@ -63,11 +70,11 @@ func (s *Store) PutAlias(c *AliasChange, stamp Stamp) error {
 	if c.Custom != nil {
 		a.setCustom(*c.Custom)
 	}
-	e.Aliases = e.Aliases.with(a)
+	e.Aliases = e.Aliases[:start] + e.Aliases[start:].with(a)
 	if !c.Derived.IsZero() && c.Derived != e.ID && !s.Used(c.Derived) {
 		e.Merged = e.Merged.with(c.Derived)
 	}
-	if err := e.checkSize(stamp.Bounds()); err != nil {
+	if err := stamp.Bounds().checkEntitySize(count, e.Merged.Len()); err != nil {
 		return err
 	}
 	if moved {

@@ -48,19 +48,24 @@ func (s *Store) countAliases(at slot, as Aliases) int {
 	return len(s.aliasOffsets[at])
 }
 
-// aliasOn is Aliases.On for the aliases that a slot holds.
-func (s *Store) aliasOn(at slot, as Aliases, mount string) (Alias, bool) {
+// seekAlias returns a position in the aliases that a slot holds, before which all sort before mount.
+func (s *Store) seekAlias(at slot, as Aliases, mount string) int {
 	if len(as) <= longAliases {
-		return as.On(mount)
+		return 0
 	}
 	offsets := s.aliasOffsets[at]
 	var a Alias
-	i, found := slices.BinarySearchFunc(offsets, mount, func(offset uint32, mount string) int {
+	i, _ := slices.BinarySearchFunc(offsets, mount, func(offset uint32, mount string) int {
 		new(decoder{string(as[offset:])}).alias(&a)
 		return strings.Compare(a.Mount, mount)
 	})
-	if !found {
-		return Alias{}, false
+	if i == len(offsets) {
+		return len(as)
 	}
-	return as[offsets[i]:].On(mount)
+	return int(offsets[i])
+}
+
+// aliasOn is Aliases.On for the aliases that a slot holds.
+func (s *Store) aliasOn(at slot, as Aliases, mount string) (Alias, bool) {
+	return as[s.seekAlias(at, as, mount):].On(mount)
 }

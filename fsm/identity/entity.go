@@ -158,6 +158,9 @@ func (as Aliases) On(mount string) (Alias, bool) {
 		if a.Mount == mount {
 			return a, true
 		}
+		if a.Mount > mount {
+			break
+		}
 	}
 	return Alias{}, false
 }
