@@ -30,8 +30,9 @@ type MountTable struct {
 	// state.
 	listingSums map[string]map[string]storage.Sum
 
-	meta  *Metadata
-	rules *Rules
+	meta       *Metadata
+	rules      *Rules
+	namespaces *Namespaces // nil in a table without a machine
 
 	Layouts storage.Layouts // not part of the state; see Machine.SetLayouts
 	// reverted has the UUIDs from Machine.RevertPlugins. It is not part of the state.
@@ -39,7 +40,9 @@ type MountTable struct {
 }
 
 func (t *MountTable) Init(m *Machine) {
-	*t = MountTable{listingSums: map[string]map[string]storage.Sum{}, meta: &m.Meta, rules: &m.Rules}
+	*t = MountTable{
+		listingSums: map[string]map[string]storage.Sum{}, meta: &m.Meta, rules: &m.Rules, namespaces: &m.Namespaces,
+	}
 }
 
 // Get returns the mount at path, which ends in a slash.
@@ -117,6 +120,15 @@ func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
 
 // ByAccessorIn is ByAccessor for the mounts of one namespace.
 func (t *MountTable) ByAccessorIn(in namespace.ID, accessor string) (mount.Mount, bool) {
+	if t.namespaces != nil && !t.namespaces.accounting.mounts.isBehind(t) {
+		for _, path := range t.namespaces.accounting.mounts.accessors[accessor] {
+			if in == namespace.All || in == namespace.Of(path) {
+				return t.Get(path)
+			}
+		}
+		return mount.Mount{}, false
+	}
+	// The index is behind amid an entry that changes the mounts.
 	for _, mt := range namespace.Entries(t.Enabled, in) {
 		if mt.Accessor == accessor {
 			return mt, true

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -124,12 +126,13 @@ func watch[V any](a *Accounting, table func() ordered.Tree[V], change func(key s
 	})
 }
 
-// settle brings the ledger up to date. A cluster without namespaces compares nothing.
+// settle brings the ledger up to date. A cluster without namespaces compares only the mounts.
 func (a *Accounting) settle() {
 	if a.ledger.Len() > 0 || a.machine.Namespaces.Table.Len() > 0 {
 		a.catchUp()
 		return
 	}
+	a.mounts.update(&a.machine.Mounts, &a.ledger)
 	for _, f := range a.followers {
 		f.skip()
 	}
@@ -159,10 +162,10 @@ func (a *Accounting) check() error {
 // mountIndex knows the IDs of the mounts, and counts the mounts into a ledger.
 type mountIndex struct {
 	enabled, disabled ordered.Tree[mount.Mount] // the versions that it describes
-	// The maps hold counts, because the comparison of two versions may find the new path of a moved
-	// mount before it finds the removal of the old one.
+	// The maps hold counts and lists, because the comparison of two versions may find the new path of a
+	// moved mount before it finds the removal of the old one.
 	uuids     map[string]mountHome
-	accessors map[string]int // of the enabled mounts
+	accessors map[string][]string // the sorted paths of the enabled mounts
 }
 
 type mountHome struct {
@@ -179,7 +182,7 @@ func (x *mountIndex) update(t *MountTable, l *namespace.Ledger) {
 		return
 	}
 	if x.uuids == nil {
-		x.uuids, x.accessors = map[string]mountHome{}, map[string]int{}
+		x.uuids, x.accessors = map[string]mountHome{}, map[string][]string{}
 	}
 	count := func(_ string, mt mount.Mount, weight, sign int) {
 		home := mountHome{namespace.Of(mt.Path), x.uuids[mt.UUID].count + sign}
@@ -191,7 +194,13 @@ func (x *mountIndex) update(t *MountTable, l *namespace.Ledger) {
 	ordered.Changes(x.disabled, t.Disabled, count)
 	ordered.Changes(x.enabled, t.Enabled, func(key string, mt mount.Mount, weight, sign int) {
 		count(key, mt, weight, sign)
-		if x.accessors[mt.Accessor] += sign; x.accessors[mt.Accessor] == 0 {
+		paths := x.accessors[mt.Accessor]
+		if i, _ := slices.BinarySearch(paths, key); sign > 0 {
+			paths = slices.Insert(paths, i, key)
+		} else {
+			paths = slices.Delete(paths, i, i+1)
+		}
+		if x.accessors[mt.Accessor] = paths; len(paths) == 0 {
 			delete(x.accessors, mt.Accessor)
 		}
 	})
@@ -209,7 +218,7 @@ func (x *mountIndex) homeOf(uuid string) namespace.ID {
 // hasIDOf reports whether an enabled mount has the accessor of mt, or any mount its UUID.
 func (a *Accounting) hasIDOf(mt *mount.Mount) bool {
 	a.mounts.update(&a.machine.Mounts, &a.ledger)
-	return a.mounts.uuids[mt.UUID].count > 0 || a.mounts.accessors[mt.Accessor] > 0
+	return a.mounts.uuids[mt.UUID].count > 0 || len(a.mounts.accessors[mt.Accessor]) > 0
 }
 
 // These areas of the core are Accountable.
