@@ -28,6 +28,7 @@ previous key         | -       | =          | =          | =         | =        
 batch                | -       | ok B H t   | ok B H t   | =         | =         | =        | =
 missing              | token   | 403 - A n  | 401 - A n  | ok - A n  | ok - A -  | =        | =
 unknown              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+ticket               | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
 expired              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
 revoked              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
 parent revoked       | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
@@ -67,6 +68,7 @@ previous key         | =         | =         | =         | =          | =       
 batch                | ok B H t  | =         | =         | ok B H t   | 400 - - n  | =         | =          | .         | =         | .
 missing              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | 400 - - -  | .         | .         | .
 unknown              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | .         | 400 - - - | .
+ticket               | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | .         | 400 - - - | no - - -
 expired              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -
 revoked              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -
 parent revoked       | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -

@@ -54,6 +54,7 @@ var tokenStates = map[string]tokenState{
 	"batch":                {fields: batchFields},
 	"missing":              {enter: func(s *matrixServer) { s.token = "" }},
 	"unknown":              {enter: func(s *matrixServer) { s.token = "hvs.unknown" }},
+	"ticket":               {enter: (*matrixServer).presentTicket},
 	"expired":              {enter: func(s *matrixServer) { s.Clock = s.Clock.Add(31 * time.Second) }},
 	"revoked":              {enter: func(s *matrixServer) { s.revoke(s.token) }},
 	"parent revoked":       {enter: func(s *matrixServer) { s.revoke(s.parent) }},
@@ -176,6 +177,9 @@ func newMatrixServerWith(t *testing.T, state string, defaults obj, additions ...
 func (s *matrixServer) createToken(defaults, fields obj) {
 	s.Put(rootID, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }
 		path "sys/grove/incidents/*" { capabilities = ["read", "list", "update", "sudo"] }
+		path "sys/grove/access/offers*" { capabilities = ["read", "list", "update", "delete"] }
+		path "sys/grove/access/request/*" { capabilities = ["update"] }
+		path "sys/grove/access/approve/*" { capabilities = ["update"] }
 		path "sys/grove/descendants" { capabilities = ["update", "sudo"] }
 		path "sys/grove/undo/*" { capabilities = ["update", "sudo"] }`}).Want(204)
 	s.Post(rootID, "auth/token/roles/person", obj{"allowed_entity_aliases": "amy", "token_no_default_policy": true, "token_bound_cidrs": "192.0.2.0/24"}).Want(204)
@@ -220,6 +224,19 @@ func (s *matrixServer) revoke(id string) {
 
 func (s *matrixServer) rotate(overlap string) {
 	s.Post(rootID, "sys/grove/keys/rotate", obj{"accessor": s.accessor, "overlap": overlap}).Want(200)
+}
+
+// presentTicket replaces the token by the secret of a live ticket, whose login may do everything.
+func (s *matrixServer) presentTicket() {
+	s.CreateBob("people", obj{"token_policies": "all"})
+	login := s.Login("people", "pw").Want(200).Text("auth.client_token")
+	s.token, s.accessor = "hvs.secret-of-a-ticket", "AccessorOfTheTicket00000"
+	issue := &fsm.IssueTicket{ID: token.Accessor(s.accessor), Purpose: "test", TTL: time.Hour}
+	s.Store.View(func(m *fsm.Machine) {
+		salt := m.ClusterIdentity().Salt
+		issue.Caller, issue.Key = fsm.Caller{Token: salt.Hash(token.ID(login)), Epoch: m.Epoch()}, salt.Hash(token.ID(s.token))
+	})
+	s.Apply(issue)
 }
 
 // joinCustomer adds the parent and the token to a customer with that plan, and makes one request.

@@ -38,6 +38,7 @@
 //	recoveryapi     policies, roles and mounts from the archive; it lies below internal
 //	namespaceapi    namespaces, their locks and their limits; it lies below internal
 //	incidentapi     the credentials that descend from a stolen source; it lies below internal
+//	approvalapi     offers, and the requests for them with their approvals; it lies below internal
 //	customerapi     plans, customers and their monthly usage; it lies below internal
 //	reviewapi       who can reach a path, or has a policy; it lies below internal
 //	certificateapi  the search and the revocation of certificates; it lies below internal

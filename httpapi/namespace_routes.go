@@ -60,6 +60,10 @@ var namespacedRoutes = map[request.Reach][]string{
 		"identity/search/entity", "identity/search/group", "sys/grove/entities/prune",
 		"sys/grove/entities/{id:[^/]+}", "sys/grove/entities/{id:[^/]+}/offboard",
 
+		"sys/grove/access/offers/", "sys/grove/access/offers/{name}", "sys/grove/access/request/{name}",
+		"sys/grove/access/approve/{name}", "sys/grove/access/requests", "sys/grove/access/requests/{id}",
+		"sys/grove/access/requests/{id}/collect",
+
 		"sys/grove/help", "sys/grove/help/{path:.*}", "sys/internal/specs/openapi",
 
 		"sys/auth", "sys/auth/{path:.+}", "sys/auth/{path:.+}/tune", "sys/mounts", "sys/mounts/{path:.+}",

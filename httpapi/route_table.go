@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/identityapi"
+	"github.com/tokengrove/grove/httpapi/internal/approvalapi"
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
 	"github.com/tokengrove/grove/httpapi/internal/debugapi"
@@ -66,6 +67,7 @@ func routeTable(
 		journalapi.Routes(),
 		undoapi.Routes(),
 		request.Scoped(customerapi.Routes()),
+		request.Scoped(approvalapi.Routes(search.Events)),
 		request.Scoped(ownerapi.Routes()),
 		incidentapi.Routes(),
 		hostingapi.Routes(),

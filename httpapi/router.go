@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/client"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
+	"github.com/tokengrove/grove/httpapi/internal/approvalapi"
 	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
 	"github.com/tokengrove/grove/httpapi/internal/debugapi"
@@ -141,6 +142,7 @@ func New(cfg Config) (http.Handler, error) {
 		namespaceapi.CollectMetrics(state, yield)
 		hostingapi.CollectMetrics(state.Root(), cfg.Engines.Plugins.Status(), yield)
 		customerapi.CollectMetrics(state.Root(), yield)
+		approvalapi.CollectMetrics(state.Root(), yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.Scheduler = cfg.Engines.Sealer, ro.limits.scheduler

@@ -98,6 +98,7 @@ type Buffer struct {
 	store        any           // see UseCalendarOf
 	floor, head  Position      // the ring has all events after floor, up to head
 	changed      chan struct{} // nil while no reader waits
+	decisions    []*Message    // see Decisions
 }
 
 // NewBuffer returns an empty buffer for capacity events.
@@ -142,7 +143,7 @@ func (b *Buffer) Close() { b.close() }
 // Context returns a context that ends with Close.
 func (b *Buffer) Context() context.Context { return b.open }
 
-// Append adds the events of the next log entry. It does not allocate.
+// Append adds the events of the next log entry. It allocates only for Decisions.
 func (b *Buffer) Append(index uint64, at token.Instant, events []fsm.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -154,6 +155,7 @@ func (b *Buffer) Append(index uint64, at token.Instant, events []fsm.Event) {
 		s := b.slot(b.count)
 		s.event, s.position, s.at = events[i], Position{index, uint32(i + 1)}, at
 		b.count++
+		b.keepIfDecision(s)
 	}
 	b.head = endOf(index)
 	if len(events) > 0 {

@@ -32,8 +32,11 @@ type delivery struct {
 	// Customer replaces Token in a notice of customers.
 	Customer *lowCustomer `json:"customer,omitempty"`
 	// Budget is set in a notice of budgets. Token then is the one whose request has made it low.
-	Budget  *lowBudget `json:"budget,omitempty"`
-	Attempt int        `json:"attempt"` // of this leader, from 1
+	Budget *lowBudget `json:"budget,omitempty"`
+	// Request replaces Token in a notice of requests. Text then says the same for the incoming webhook of a chat.
+	Request *accessStep `json:"request,omitempty"`
+	Text    string      `json:"text,omitempty"`
+	Attempt int         `json:"attempt"` // of this leader, from 1
 
 	expiry    fsm.Expiry
 	record    token.Record
@@ -82,6 +85,9 @@ func (d *delivery) auditRecord(calendar token.Calendar) *audit.Record {
 	}
 	if b := d.Budget; b != nil {
 		return audit.BudgetNoticeRecord(d.ID, d.Notice, "sys/grove/budgets/"+b.ID, b.Used, b.Requests)
+	}
+	if r := d.Request; r != nil {
+		return audit.AccessNoticeRecord(d.ID, d.Notice, "sys/grove/access/requests/"+r.ID, d.Event)
 	}
 	record := audit.NoticeRecord(calendar, d.ID, d.Notice, &d.record)
 	record.Auth.SetOwner(d.owner)
@@ -166,6 +172,8 @@ func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
 		return w.prepareCustomers(batch)
 	case fsm.NoticeOfBudgets:
 		return w.prepareBudgets(batch)
+	case fsm.NoticeOfRequests:
+		return w.prepareRequests(batch)
 	case fsm.NoticeOfCertificates, fsm.NoticeOfIssuers:
 		return w.prepareCertificates(batch)
 	}

@@ -1,5 +1,6 @@
 // Package notifier announces the expiries of tokens, certificates and issuers while this node leads.
-// It also announces low budgets, whose deadline is the end of their period.
+// It also announces low budgets, whose deadline is the end of their period, and access requests with
+// their decisions.
 //
 // A notice announces each deadline of each matching token once. Deliveries are recorded in the
 // replicated state after they succeed, so a new leader continues with the others. It repeats those
@@ -17,6 +18,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/engine/webhook"
 	"github.com/tokengrove/grove/fsm"
@@ -35,7 +37,7 @@ type Store interface {
 	WaitIndex(ctx context.Context, index uint64) error
 }
 
-// Config holds the dependencies of Run. Only Outside and Interval are optional.
+// Config holds the dependencies of Run. Only Events, Outside and Interval are optional.
 type Config struct {
 	Store  Store
 	Sealer engine.Sealer
@@ -45,6 +47,8 @@ type Config struct {
 	// Vouched returns a token with the display name and the metadata that a receiver may trust. It
 	// is not called inside Store.View.
 	Vouched func(*token.Record) token.Record
+	// Events supplies the decisions about access requests.
+	Events *event.Buffer
 	// Outside connects to the receivers. The default is the node's own network.
 	Outside *remote.Outside
 	// Interval is the shortest time between two searches for due expiries. The default is 5 s.

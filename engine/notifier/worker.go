@@ -106,18 +106,11 @@ func (w *worker) backOff(err error) {
 // findDue returns the due expiries. Those with the fewest failures come first, so that tokens that
 // the receiver always refuses cannot block the others.
 func (w *worker) findDue() ([]fsm.Expiry, error) {
-	var next token.Instant
-	w.cfg.Store.View(func(m *fsm.Machine) { next = m.NextExpiry(&w.notice.Notice) })
+	due, err := w.dueInState()
+	decisions, _ := w.recentDecisions()
+	due = append(due, decisions...)
 	old := w.failures
 	w.failures = map[fsm.Expiry]int{}
-	if next == 0 || next > w.now().Add(w.notice.Before) {
-		return nil, nil
-	}
-	state, err := w.cfg.Store.Freeze()
-	if err != nil {
-		return nil, err
-	}
-	due, err := state.DueExpiries(&w.notice, w.now())
 	for _, e := range due {
 		if old[e] > 0 {
 			w.failures[e] = old[e]
@@ -125,6 +118,19 @@ func (w *worker) findDue() ([]fsm.Expiry, error) {
 	}
 	slices.SortStableFunc(due, func(a, b fsm.Expiry) int { return cmp.Compare(w.failures[a], w.failures[b]) })
 	return due, err
+}
+
+func (w *worker) dueInState() ([]fsm.Expiry, error) {
+	var next token.Instant
+	w.cfg.Store.View(func(m *fsm.Machine) { next = m.NextExpiry(&w.notice.Notice) })
+	if next == 0 || next > w.now().Add(w.notice.Before) {
+		return nil, nil
+	}
+	state, err := w.cfg.Store.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	return state.DueExpiries(&w.notice, w.now())
 }
 
 // announce delivers and records batches until one fails completely, or the receiver asks for a

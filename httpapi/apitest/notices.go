@@ -20,7 +20,7 @@ func (r *AuditedServer) RunNotifierUntil(done func(n *fsm.NoticeState) bool) {
 	defer cancel()
 	running.Go(func() {
 		notifier.Run(ctx, notifier.Config{Store: r.Store, Sealer: r.Keys, Audit: r.Trail, Log: func(string, ...any) {},
-			Now: r.Store.Now, Interval: time.Millisecond,
+			Now: r.Store.Now, Interval: time.Millisecond, Events: r.Store.Events,
 			Vouched: request.NewCluster(r.Store, nil).Vouched})
 	})
 	poll.Until(r.T, "the notice reaches its state", func() bool {

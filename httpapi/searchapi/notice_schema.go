@@ -18,7 +18,7 @@ var NoticeSchema = &engine.Schema{
 			},
 			{
 				Name: "before", Kind: engine.Text, Format: engine.Duration,
-				Help: "How long before its end a token or a certificate is announced. Customers and budgets need none.",
+				Help: "How long before its end a token or a certificate is announced. Other subjects need none.",
 			},
 		}},
 		{Title: "Certificates", Fields: []engine.Field{
@@ -26,6 +26,7 @@ var NoticeSchema = &engine.Schema{
 				Name: "subject", Kind: engine.Text, Default: tokenSubject,
 				Choices: []string{
 					tokenSubject, fsm.NoticeOfCertificates, fsm.NoticeOfIssuers, fsm.NoticeOfCustomers, fsm.NoticeOfBudgets,
+					fsm.NoticeOfRequests,
 				},
 				Help: "What the notice announces. Only a notice of tokens may have a filter.",
 			},

@@ -3,6 +3,7 @@ package tokenapi
 import (
 	"errors"
 	"net/http"
+	"path"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -88,6 +89,9 @@ func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.
 	d.IdentityPolicies = rq.Entities().ShownPolicies(rec)
 	d.Limits = rq.Node.ShownLimits(rec)
 	d.Budget = wire.NewBudget(status.Budgets)
+	if rec.IsCollected() {
+		d.Approval = showApproval(rq, rec)
+	}
 	if status.Entity != identity.Active {
 		rq.Warn("%s", status.Explain())
 	}
@@ -99,4 +103,17 @@ func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.
 		rq.Warn("%s", l.Explain())
 	}
 	return &wire.Response{Data: d, MountType: "token"}
+}
+
+// showApproval names the offer and the approvers of a collected token.
+func showApproval(rq *request.Context, rec *token.Record) *wire.TokenApproval {
+	approval := &wire.TokenApproval{Offer: path.Base(rec.Path)}
+	rq.Scope().View(func(v fsm.ScopeView) {
+		home := fsm.AcrossNamespaces(v).HomeOf(rec)
+		for _, id := range rec.Approvers() {
+			e, _ := home.Identities().OfToken(id)
+			approval.Approvers = append(approval.Approvers, wire.Approver{EntityID: id, EntityName: e.Name})
+		}
+	})
+	return approval
 }

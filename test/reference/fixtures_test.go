@@ -35,6 +35,7 @@ var fixtures = map[string]func(*lab){
 	"owners":         prepareOwners,
 	"engine-pki":     preparePKI,
 	"customers":      prepareCustomers,
+	"approvals":      prepareApprovals,
 	"budgets":        prepareBudgets,
 	"engine-ssh":     prepareSSH,
 	"certificates":   prepareCertificates,

@@ -54,7 +54,7 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 		tasks.Go(func() {
 			notifier.Run(ctx, notifier.Config{
 				Store: n, Sealer: n.Keys(), Audit: in.auditBroker, Log: log, Now: n.Now, Vouched: state.Vouched,
-				Outside: outside,
+				Events: in.events, Outside: outside,
 			})
 		})
 		checker := &adoption.Checker{Store: state, Keys: n.Keys(), Log: log, Now: n.Now}

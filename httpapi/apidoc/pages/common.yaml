@@ -21,6 +21,7 @@ pages:
   - search
   - incidents
   - own-tokens
+  - approvals
   - gateways
   - combined
   - oauth

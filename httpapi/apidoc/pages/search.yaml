@@ -166,9 +166,9 @@ routes:
       name: (example prod) The name of the notice.
       filter: Selects the tokens. By default, all tokens are announced.
       before: (type duration) How long before its expiry a token or a certificate is announced. Every
-        subject but `customers` and `budgets` needs it.
+        subject but `customers`, `budgets` and `requests` needs it.
       subject: (default tokens) One of `tokens`, [`certificates` and `issuers`](../certificates.md#expiry-notices),
-        [`customers`](../customers.md#warn-before-the-limit) and
+        [`customers`](../customers.md#warn-before-the-limit), [`requests`](../events.md#notices-of-access-requests) and
         [`budgets`](../budgets.md#warnings-and-closed-periods). Only a notice of tokens may have a
         `filter`, and only one of certificates or issuers the next three parameters.
       mount: Selects the certificates or issuers of the secrets engine at this path.
@@ -346,7 +346,7 @@ objects:
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `certificate.issued`,
         `certificate.revoked`, `policy.changed`,
         `budget.low`, `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded`, `incident.changed`,
-        `namespace.changed` and
+        `access.requested`, `access.approved`, `access.denied`, `access.collected`, `namespace.changed` and
         `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`. It has
@@ -375,5 +375,11 @@ objects:
       quota: (string; optional) The path of the quota below `sys/quotas/`. The `cause` of a change is
         `written`, `deleted`, or `mount` if its mount was moved or disabled. `quota.exceeded` has the
         limit in `count`.
+      offer: (string; optional) The [offer](../approvals.md) of an access request.
+      request_id: (string; optional) The ID of that request.
+      requester: (string; optional) The display name of the login that has asked.
+      by: (string; optional) The display name of the login that has caused the event.
+      by_entity_id: (string; optional) The ID of its entity.
+      reason: (string; optional) The reason for the request, or for its denial.
       leader: (string; optional) The ID of the new leader.
       term: (integer; optional) The Raft term of the new leader.
