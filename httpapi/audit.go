@@ -380,11 +380,14 @@ func (t *auditTrail) grants(name string) bool {
 	return t.rq.Scope().TokenACL(&rec, t.rq.Auth.CaseInsensitiveFrom).Allowed(t.rq.ACLRequest(t.route)).Allowed
 }
 
-// clientID derives a client ID from the caller's policies, as Vault does for tokens without an
-// entity.
+// clientID returns the caller's entity after merges. For a token without an entity, it derives an ID
+// from the policies and the namespace, as Vault does.
 func clientID(rq *request.Context) string {
 	if rq.Caller.Hash.IsZero() {
 		return ""
+	}
+	if id := rq.Caller.Login.Entity; id != "" {
+		return rq.Scope().Owner(id).ID
 	}
 	names := rq.Caller.Policies
 	if !slices.IsSorted(names) {

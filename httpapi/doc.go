@@ -58,6 +58,7 @@
 //	enginecall    the call of an engine, and the renewals that ask one
 //	authority     what depends on a certificate authority, across mounts
 //	policycheck   the question of an authorization check
+//	ldapaccount   the entities of one LDAP account
 //	moment        the fields that name a moment of the archive
 //	paging        the field "limit", and the rows of one page
 //	revocation    the report of a bulk revocation, and its dry run

@@ -83,6 +83,9 @@ func (d *directory) loginResponse(rq *engine.Request, name string, user *member)
 		NotRenewable: !d.canRenew(),
 		InDirectory:  true, Account: user.account(),
 	}
+	if user.dn != "" { // the DN connects the aliases of one account when its entity is offboarded
+		l.AliasData["dn"] = user.dn
+	}
 	rs := &engine.Response{Login: l}
 	if len(user.groups) == 0 {
 		rs.Warnings = append(rs.Warnings,

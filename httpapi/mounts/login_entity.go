@@ -3,12 +3,14 @@ package mounts
 import (
 	"cmp"
 	"errors"
+	"net/http"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
+	"github.com/tokengrove/grove/httpapi/internal/ldapaccount"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -75,10 +77,41 @@ func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error)
 }
 
 func claimEntity(rq *request.Context, l *engine.Login) (*request.EntityClaim, error) {
+	if err := refuseDisabledAccount(rq, l); err != nil {
+		return nil, err
+	}
 	return rq.Entities().Claim(identity.Claim{
 		Mount: rq.Mount.Entry.Accessor, Name: l.Alias, Metadata: l.AliasData, Custom: l.AliasMetadata,
 		Groups: l.Groups, GroupSource: l.GroupSource,
 	})
+}
+
+// refuseDisabledAccount keeps the LDAP account of a disabled entity from getting a new entity under
+// another alias. Only the first login with an alias reads all entities.
+func refuseDisabledAccount(rq *request.Context, l *engine.Login) error {
+	dn, accessor := l.AliasData[ldapaccount.DNKey], rq.Mount.Entry.Accessor
+	if rq.Mount.Entry.Type != "ldap" || dn == "" {
+		return nil
+	}
+	var known bool
+	rq.Scope().View(func(v fsm.ScopeView) { _, known = v.Identities().EntityByAlias(accessor, l.Alias) })
+	if known {
+		return nil
+	}
+	if !rq.State.BarrierPassed { // a replica that lags could miss the offboarding
+		if err := rq.Barrier(); err != nil {
+			return err
+		}
+	}
+	state, err := rq.Scope().Freeze()
+	if err != nil {
+		return err
+	}
+	if e, found := ldapaccount.DisabledWithDN(state.Identities(), accessor, dn); found {
+		return apierror.New(http.StatusForbidden, "permission denied: the account belongs to the disabled entity "+
+			e.ID.String()+": if it has a new owner, an administrator can remove that entity's alias")
+	}
+	return nil
 }
 
 // loginCommand returns the command of a login. t has no Login if no token is stored, and claim is

@@ -5,7 +5,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -42,51 +41,16 @@ func decodeOffboard(rq *request.Context) (c *fsm.Offboard, targets fsm.Revocatio
 	case !c.Disable && !e.Disabled && e.Aliases != "":
 		rq.Warn("the entity is not disabled, so its user can log in again")
 	}
-	if err == nil {
-		err = warnOfEarlierTokens(rq, &e)
-	}
 	return c, targets, err
-}
-
-// warnOfEarlierTokens names the owners of tokens from before fsm.IdentityVersion that belong to an
-// account of e, but not to e. Their ID is derived from the directory's spelling of the name, and
-// an operator may have created the alias with another one.
-func warnOfEarlierTokens(rq *request.Context, e *identity.Entity) error {
-	for a := range e.Aliases.All {
-		var mt mount.Mount
-		var derives bool
-		rq.Scope().View(func(v fsm.ScopeView) {
-			if derives = v.Identities().DerivesIDs(a.Mount); derives {
-				mt, _ = v.MountTable().ByAccessor(a.Mount)
-			}
-		})
-		if !derives || mt.Type != "ldap" && mt.Type != "github" {
-			continue
-		}
-		state, err := rq.Scope().Freeze()
-		if err != nil {
-			return err
-		}
-		for _, owner := range state.OwnersOfUser(mt.UUID, a.Name, rq.State.Now) {
-			var unclaimed bool
-			rq.Scope().View(func(v fsm.ScopeView) {
-				_, stored := v.Identities().OfToken(owner)
-				unclaimed = !stored && v.Identities().Standing(owner) == identity.Active
-			})
-			if unclaimed {
-				rq.Warn("the user %q of %s has tokens from before the upgrade that belong to another ID "+
-					"and keep working: "+
-					"end them with `grove identity offboard %s`", a.Name, mt.Path, owner)
-			}
-		}
-	}
-	return nil
 }
 
 func offboardTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 	c, targets, err := decodeOffboard(rq)
 	if err == nil {
 		targets.Detached, err = filter.Parse(fsm.DetachedFilter(c.Entity))
+	}
+	if err == nil {
+		_, err = findOtherEntities(rq)
 	}
 	return targets, err
 }
@@ -102,5 +66,26 @@ func offboard(rq *request.Context) (*wire.Response, error) {
 	if err := rq.Wrapper().CheckAfterRevocation(); err != nil {
 		return nil, err
 	}
-	return revocation.Propose(rq, targets, c)
+	others, err := findOtherEntities(rq)
+	if err != nil {
+		return nil, err
+	}
+	rs, err := revocation.Propose(rq, targets, c)
+	return withOtherEntities(rs, others), err
+}
+
+func replayOffboard(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	rs, err := revocation.Replay(rq, r, err)
+	if err != nil {
+		return nil, err
+	}
+	others, err := findOtherEntities(rq)
+	return withOtherEntities(rs, others), err
+}
+
+func withOtherEntities(rs *wire.Response, ids []string) *wire.Response {
+	if rs != nil && len(ids) > 0 {
+		rs.Data.(map[string]any)["other_entities"] = ids
+	}
+	return rs
 }

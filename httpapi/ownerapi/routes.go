@@ -9,7 +9,6 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -33,7 +32,7 @@ func Routes() []request.Route {
 			Ops: request.Ops{acl.Read: request.Read(readHoldings)},
 		},
 		{Path: entity + "/offboard", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(offboardFields, offboard, revocation.Replay).WithDryRun(offboardTargets),
+			acl.Update: request.WriteWithReplay(offboardFields, offboard, replayOffboard).WithDryRun(offboardTargets),
 		}},
 	}
 }

@@ -21,6 +21,7 @@ type entityRow struct {
 	Inherited bool       `json:"inherited,omitempty"`
 	// GroupPolicies has the further policies that the entity has through its groups.
 	GroupPolicies []string `json:"group_policies,omitempty"`
+	Merged        []string `json:"merged_entity_ids,omitempty"`
 }
 
 // groupRow describes a group in a list.
@@ -57,7 +58,7 @@ func (p mountPaths) entityRow(v fsm.ScopeView, e *identity.Entity) entityRow {
 	row := entityRow{
 		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit,
 		LastLogin: wire.TimeOrNull(v.Calendar(), e.LastLogin),
-		Policies:  wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{},
+		Policies:  wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{}, Merged: e.Merged.Strings(),
 	}
 	for a := range e.Aliases.All {
 		row.Aliases = append(row.Aliases, aliasRow{a.ID.String(), a.Name, a.Mount, p[a.Mount]})

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -95,7 +96,12 @@ func (f *offboardFlags) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	return f.print(s.print, a)
+	var r view.Report
+	if err := errors.Join(f.print(s.print, a), a.DecodeData(&r)); err != nil || len(r.OtherEntities) == 0 {
+		return err
+	}
+	return process.Exit(2, fmt.Errorf("the same account keeps its access through other entities: offboard %s too",
+		strings.Join(r.OtherEntities, " and ")))
 }
 
 // preview prints a dry run. If it belongs to a question, it goes to standard error, so that it is

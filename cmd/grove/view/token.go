@@ -136,6 +136,7 @@ type Report struct {
 	LeasesByEngine          map[string]int64 `json:"leases_by_engine"`
 	Sample                  []Token
 	Detached                Detached
+	OtherEntities           []string `json:"other_entities"` // that an offboarding has left with access
 }
 
 // Detached describes the tokens that an offboarding spares.

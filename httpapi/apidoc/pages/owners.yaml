@@ -66,6 +66,9 @@ routes:
       +: revocation_report
       detached: (detached_tokens; optional) In a dry run, the tokens that the entity has
         [detached](../creators.md#detached-tokens), if there are any. They keep working.
+      other_entities: (list of string; optional) The other entities of the same
+        [directory account](../identity.md#one-ldap-account-with-several-entities), which keep their
+        access. A dry run only warns of them.
     errors:
       400: The entity was merged into another one, or `disable` is set and no entity is stored.
       409: The number of tokens differs from `expect`. Nothing was changed.
@@ -103,6 +106,7 @@ objects:
       last_login_time: (time or null) The time of its last login.
       policies: (list of string) Its own policies, without those of its groups.
       group_policies: (list of string; optional) The further policies that it has through its groups.
+      merged_entity_ids: (list of string; optional) The IDs of the entities that were merged into it.
       aliases: (list of listed_alias) Its aliases.
       inherited: (boolean; optional) In a search by `group`, whether it is a member only through a
         subgroup.

@@ -30,8 +30,9 @@ var unserved = []unservedPaths{
 	{nil, []string{"sys/generate-root"}, "use sys/generate-root/attempt"},
 	{nil, []string{"sys/wrapping/pubkey"}, "there are no JWT wrapping tokens"},
 	{nil, []string{"identity/persona"}, "use identity/entity-alias"},
+	{nil, []string{"sys/internal/counters/activity"}, "`grove operator usage` counts the clients in the audit files"},
 	{nil, []string{
-		"sys/internal/inspect", "sys/internal/counters/activity",
+		"sys/internal/inspect",
 		"sys/internal/counters/config", "sys/internal/counters/entities", "sys/internal/counters/requests",
 	}, "sys/metrics has the figures of a node"},
 	{nil, []string{
