@@ -37,6 +37,7 @@ func TestGuides(t *testing.T) {
 		"docs/point-in-time.md":     nil,
 		"docs/audit.md":             nil,
 		"docs/policy-usage.md":      nil,
+		"docs/access-review.md":     {"jq"},
 		"docs/monitoring.md":        nil,
 		"docs/slow-requests.md":     nil,
 		"docs/upgrading.md":         nil,

@@ -128,6 +128,32 @@ func (c *Coverage) hasHoles() bool {
 	return false
 }
 
+// Shared returns the time for which the files have the records of all members, apart from gaps within
+// it. It is zero if there is no such time.
+func (c *Coverage) Shared(members []string) (shared Period) {
+	for i, node := range members {
+		all := inOrder(c.nodes[node])
+		if len(all) == 0 {
+			return Period{}
+		}
+		oldest, newest := all[0], all[len(all)-1]
+		first, last := oldest.spans[0].First, newest.spans[len(newest.spans)-1].Last
+		if oldest.spans[0].low == 1 && !oldest.start.IsZero() {
+			first = oldest.start
+		}
+		if first.After(shared.First) {
+			shared.First = first
+		}
+		if i == 0 || last.Before(shared.Last) {
+			shared.Last = last
+		}
+	}
+	if shared.Last.Before(shared.First) {
+		return Period{}
+	}
+	return shared
+}
+
 func inOrder(byStart map[string]*series) []*series {
 	return slices.SortedFunc(maps.Values(byStart), func(a, b *series) int { return a.start.Compare(b.start) })
 }

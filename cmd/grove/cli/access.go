@@ -7,7 +7,7 @@ import (
 )
 
 func newAccessGroup(env *process.Env) *cobra.Command {
-	commands := []*cobra.Command{}
+	commands := []*cobra.Command{newAccessWho(env), newAccessUsed(env), newAccessUnused(env)}
 	commands = append(commands, newAccessOffer(env), newAccessRequest(env), newAccessApprove(env), newAccessDeny(env),
 		newAccessWithdraw(env), newAccessList(env))
 	return group("access", "Review access, and ask for or approve it", commands...)

@@ -67,6 +67,11 @@ var examples = map[string]string{
 	"audit list":    "grove audit list -detailed",
 	"audit who":     "grove audit who fSFDDbwrfN8BL0mbLMd8Evxl /var/log/grove/audit.log*",
 
+	"access unused":  "grove access unused -format=csv /var/log/grove",
+	"access used":    "grove access used secret/prod/db /var/log/grove",
+	"access who":     "grove access who -capability=read secret/prod/db",
+	"operator usage": "grove operator usage /var/log/grove",
+
 	"incident report": "grove incident report -method=github -since=36h /var/log/grove",
 
 	"migrate": "grove migrate -from=https://vault.example.com:8200 -from-token-file=reader.token -dry-run",

@@ -30,7 +30,7 @@ var helpGroups = map[string][]helpGroup{
 		{"This program", []string{"version", "completion"}},
 	},
 	"operator": {
-		{"Checks", []string{"diagnose", "slow-requests", "check"}},
+		{"Checks", []string{"diagnose", "slow-requests", "check", "usage"}},
 		{"Nodes", []string{"init", "join-token", "raft", "step-down", "rotate-ca"}},
 		{"Recovery", []string{"archive", "standby", "generate-root"}},
 		{"Seal and keys", []string{

@@ -13,6 +13,16 @@ var descriptions = map[string]string{
 	"audit who": "Find the records of a token in audit files, which may be compressed, or in folders with them, " +
 		"and print them in the order of time. " +
 		"The server hashes the accessor as its devices do; the token need not be alive. The file - is standard input.",
+	"access who": "List the groups, entities, roles and live tokens that can reach an API path or a KV secret, " +
+		"with the policy and the group that grant it, and name what a review cannot see. " +
+		"The exit code is 2 if the list is cut.",
+	"access used": "List the successful requests for an API path or a KV secret by owner and origin. " +
+		"A final slash selects all that is below the path. Name the audit files of all nodes, folders with them, " +
+		"or - for standard input. The exit code is 2 if a node or some of its records are missing.",
+	"access unused": "List the entities, groups, roles, tokens and secret IDs of a namespace of which the audit files " +
+		"have no request. Nothing is deleted. If the files have a gap, each is listed as unknown, and the exit code is 2.",
+	"operator usage": "Count the distinct clients in the audit files of all nodes. A client is an entity, or else a set " +
+		"of policies in a namespace. The exit code is 2 if a node or some of its records are missing.",
 	"incident report": "List the secrets that a source and its descendants have read and that nobody has changed since, " +
 		"the keys that they have used, their changes, and their ways back in. " +
 		"Name an incident or a source, and then the audit files " +

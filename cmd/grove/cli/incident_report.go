@@ -45,17 +45,7 @@ func newIncidentReport(env *process.Env) *cobra.Command {
 			return s.printValue(r)
 		})
 	source.register(c)
-	c.Flags().BoolVar(&csv, "csv", false, "print a CSV file for spreadsheets, as -format=csv does")
-	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		switch format := c.Flags().Lookup("format"); {
-		case strings.EqualFold(format.Value.String(), "csv"):
-			csv = true
-			return format.Value.Set("table")
-		case csv && (format.Changed || c.Flags().Changed("field")):
-			return errors.New("-csv takes neither -format nor -field")
-		}
-		return nil
-	}
+	addCSVFlag(c, &csv)
 	return c
 }
 

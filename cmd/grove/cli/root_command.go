@@ -239,6 +239,7 @@ func newOperatorGroup(env *process.Env) *cobra.Command {
 		newOperatorDiagnose(env),
 		newOperatorSlowRequests(env),
 		newOperatorMemory(env),
+		newOperatorUsage(env),
 		newOperatorSwitch(env),
 		newOperatorDelegation(env),
 		group("raft", "Manage Raft peers, snapshots and autopilot",
