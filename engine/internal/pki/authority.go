@@ -85,6 +85,18 @@ func (i *issuer) setCertificate(c *x509.Certificate) {
 	i.signer = signerOf(c)
 }
 
+// clone returns a copy without the key and the CRLs. It shares only the certificate, which never changes.
+func (i *issuer) clone() *issuer {
+	c := &issuer{
+		ID: i.ID, DER: i.DER, Added: i.Added, SignedBy: i.SignedBy, RevokedAt: i.RevokedAt,
+		issuerSettings: i.issuerSettings, cert: i.cert, pem: i.pem, signer: i.signer,
+	}
+	for _, list := range []*[]string{&c.Usage, &c.ManualChain, &c.Issuing, &c.CRL, &c.OCSP, &c.DeltaCRL} {
+		*list = slices.Clone(*list)
+	}
+	return c
+}
+
 func signerOf(c *x509.Certificate) signerID {
 	return signerID(idOf(c.RawSubject, c.RawSubjectPublicKeyInfo))
 }

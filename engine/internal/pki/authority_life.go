@@ -27,7 +27,7 @@ func (e *Engine) ResolveIssuers(rq *engine.Request, ref string) (signers []strin
 
 // ActiveIssuers visits the issuers that the mount is set to issue with, including expired ones.
 func (e *Engine) ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error {
-	a, err := loadAuthority(tx)
+	a, err := loadAuthority(tx, decodeIssuer)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (e *Engine) ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Cert
 // IssuersWithoutCRL visits the active issuers that have no key usages, and may not sign CRLs. Releases before 0.7.0
 // have stored imported ones that way.
 func (e *Engine) IssuersWithoutCRL(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error {
-	a, err := loadAuthority(tx)
+	a, err := loadAuthority(tx, decodeIssuer)
 	if err != nil {
 		return err
 	}

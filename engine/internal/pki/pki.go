@@ -33,6 +33,7 @@ var reference string
 // Engine is the PKI engine. Its fields are caches of one node.
 type Engine struct {
 	authorities cache.Entries[authority]
+	issuers     cache.Entries[issuer] // each change of a mount would otherwise decode all its issuers
 	roles       cache.Entries[role]
 
 	crlMu                   sync.Mutex // keeps an earlier CRL from replacing a later one
@@ -42,7 +43,7 @@ type Engine struct {
 // New returns the engine.
 func New() *Engine {
 	return &Engine{
-		authorities: cache.New[authority](256), roles: cache.New[role](1024),
+		authorities: cache.New[authority](256), issuers: cache.New[issuer](2 * maxIssuers), roles: cache.New[role](1024),
 		storedOCSP: newOCSPLane(engine.PublicStatus, 8192), unknownOCSP: newOCSPLane(engine.PublicGuess, 1024),
 	}
 }
@@ -168,44 +169,44 @@ func (e *Engine) issuerPaths() []engine.Path {
 	bundle, certificate := engine.Fields{"pem_bundle": engine.Text}, engine.Fields{"certificate": engine.Text}
 	selfIssued := ops{engine.Write: e.signSelfIssued}
 	return []engine.Path{
-		writePath("root/generate/{exported}", rootFields, changing(e.generateRoot(""))),
-		writePath("root/rotate/{exported}", rootFields, changing(e.generateRoot("next"))),
-		writePath("root/replace", issuersConfigFields, changing(setDefaultIssuer("next"))),
+		writePath("root/generate/{exported}", rootFields, e.changing(e.generateRoot(""))),
+		writePath("root/rotate/{exported}", rootFields, e.changing(e.generateRoot("next"))),
+		writePath("root/replace", issuersConfigFields, e.changing(setDefaultIssuer("next"))),
 		verbatimPath("root/sign-intermediate", signCAFields, e.signIntermediate),
 		{Pattern: "root/sign-self-issued", Sudo: true, Fields: selfIssuedFields, Ops: selfIssued},
-		{Pattern: "root", Sudo: true, Ops: ops{engine.Delete: changing(deleteAllIssuers)}},
-		writePath("intermediate/generate/{exported}", intermediateFields, changing(e.generateIntermediate)),
-		writePath("intermediate/cross-sign", intermediateFields, changing(e.generateIntermediate)),
-		writePath("intermediate/set-signed", certificate, changing(importBundle("certificate", false))),
-		writePath("config/ca", bundle, changing(importBundle("pem_bundle", true))),
-		writePath("issuers/generate/root/{exported}", rootFields, changing(e.generateRoot(""))),
-		writePath("issuers/generate/intermediate/{exported}", intermediateFields, changing(e.generateIntermediate)),
-		writePath("issuers/import/bundle", bundle, changing(importBundle("pem_bundle", true))),
-		writePath("issuers/import/cert", bundle, changing(importBundle("pem_bundle", false))),
+		{Pattern: "root", Sudo: true, Ops: ops{engine.Delete: e.changing(deleteAllIssuers)}},
+		writePath("intermediate/generate/{exported}", intermediateFields, e.changing(e.generateIntermediate)),
+		writePath("intermediate/cross-sign", intermediateFields, e.changing(e.generateIntermediate)),
+		writePath("intermediate/set-signed", certificate, e.changing(importBundle("certificate", false))),
+		writePath("config/ca", bundle, e.changing(importBundle("pem_bundle", true))),
+		writePath("issuers/generate/root/{exported}", rootFields, e.changing(e.generateRoot(""))),
+		writePath("issuers/generate/intermediate/{exported}", intermediateFields, e.changing(e.generateIntermediate)),
+		writePath("issuers/import/bundle", bundle, e.changing(importBundle("pem_bundle", true))),
+		writePath("issuers/import/cert", bundle, e.changing(importBundle("pem_bundle", false))),
 		{Pattern: "issuer/{issuer_ref}", Schema: issuerSchema, Ops: ops{
-			engine.Read: e.reading(readIssuer), engine.Write: changing(writeIssuer), engine.Patch: changing(writeIssuer),
-			engine.Delete: changing(deleteIssuer),
+			engine.Read: e.reading(readIssuer), engine.Write: e.changing(writeIssuer), engine.Patch: e.changing(writeIssuer),
+			engine.Delete: e.changing(deleteIssuer),
 		}},
 		verbatimPath("issuer/{issuer_ref}/sign-intermediate", signCAFields, e.signIntermediate),
 		{Pattern: "issuer/{issuer_ref}/sign-self-issued", Sudo: true, Fields: selfIssuedFields, Ops: selfIssued},
-		{Pattern: "issuer/{issuer_ref}/revoke", EndsCredentials: true, Ops: ops{engine.Write: changing(revokeIssuer)}},
+		{Pattern: "issuer/{issuer_ref}/revoke", EndsCredentials: true, Ops: ops{engine.Write: e.changing(revokeIssuer)}},
 	}
 }
 
 func (e *Engine) keyPaths() []engine.Path {
 	return []engine.Path{
 		listPath("keys", e.reading(listKeys)),
-		writePath("keys/generate/{exported}", newKeyFields, changing(e.createKey)),
-		writePath("keys/import", engine.Fields{"pem_bundle": engine.Text, "key_name": engine.Text}, changing(importKey)),
+		writePath("keys/generate/{exported}", newKeyFields, e.changing(e.createKey)),
+		writePath("keys/import", engine.Fields{"pem_bundle": engine.Text, "key_name": engine.Text}, e.changing(importKey)),
 		{Pattern: "key/{key_ref}", Fields: engine.Fields{"key_name": engine.Text}, Ops: ops{
-			engine.Read: e.reading(readKey), engine.Write: changing(renameKey), engine.Delete: changing(deleteKey),
+			engine.Read: e.reading(readKey), engine.Write: e.changing(renameKey), engine.Delete: e.changing(deleteKey),
 		}},
 	}
 }
 
 func (e *Engine) configPaths() []engine.Path {
 	config := func(read readHandler, write changeHandler) ops {
-		return ops{engine.Read: e.reading(read), engine.Write: changing(write)}
+		return ops{engine.Read: e.reading(read), engine.Write: e.changing(write)}
 	}
 	return []engine.Path{
 		listPath("roles", listRoles),
@@ -217,8 +218,8 @@ func (e *Engine) configPaths() []engine.Path {
 		{Pattern: "config/cluster", Schema: clusterSchema, Ops: config(readCluster, writeCluster)},
 		{Pattern: "config/issuers", Fields: issuersConfigFields, Ops: config(readIssuersConfig, setDefaultIssuer(""))},
 		{Pattern: "config/keys", Fields: engine.Fields{"default": engine.Text}, Ops: config(readKeysConfig, writeKeysConfig)},
-		{Pattern: "crl/rotate", Computes: true, Ops: ops{engine.Read: changing(rotateCRLs)}},
-		{Pattern: "crl/rotate-delta", Computes: true, Ops: ops{engine.Read: changing(rotateCRLs)}},
+		{Pattern: "crl/rotate", Computes: true, Ops: ops{engine.Read: e.changing(rotateCRLs)}},
+		{Pattern: "crl/rotate-delta", Computes: true, Ops: ops{engine.Read: e.changing(rotateCRLs)}},
 		writePath("tidy", tidyFields, tidy),
 		writePath("tidy-cancel", nil, readTidyStatus),
 		{Pattern: "tidy-status", Ops: ops{engine.Read: readTidyStatus}},

@@ -61,7 +61,7 @@ func (k *key) entry() string { return keyPrefix + string(k.ID) }
 // authority returns the authority of a mount for reading.
 func (e *Engine) authority(rq *engine.Request) (*authority, error) {
 	return e.authorities.Load(rq, authorityEntry, func([]byte) (*authority, error) {
-		a, err := loadAuthority(rq.Storage)
+		a, err := loadAuthority(rq.Storage, e.cachedIssuers(rq))
 		if err == nil {
 			a.loaded = rq.Now
 		}
@@ -71,9 +71,9 @@ func (e *Engine) authority(rq *engine.Request) (*authority, error) {
 
 // changing returns a handler that runs h on a private copy of the authority, and stores the result.
 // Its response says what depends on the issuers that h ends or replaces.
-func changing(h changeHandler) engine.Handler {
+func (e *Engine) changing(h changeHandler) engine.Handler {
 	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-		a, err := loadAuthority(rq.Storage)
+		a, err := loadAuthority(rq.Storage, e.cachedIssuers(rq))
 		if err != nil {
 			return nil, err
 		}
@@ -90,7 +90,48 @@ func changing(h changeHandler) engine.Handler {
 	}
 }
 
-func loadAuthority(tx *engine.Tx) (a *authority, err error) {
+// entryDecoder returns the value of a storage entry. The caller may change it.
+type entryDecoder[T any] func(entry string, stored []byte) (*T, error)
+
+func decodeJSON[T any](entry string, stored []byte) (*T, error) {
+	v := new(T)
+	if err := json.Unmarshal(stored, v); err != nil {
+		return nil, fmt.Errorf("decoding %s: %w", entry, err)
+	}
+	return v, nil
+}
+
+func decodeIssuer(entry string, stored []byte) (*issuer, error) {
+	i, err := decodeJSON[issuer](entry, stored)
+	if err != nil {
+		return nil, err
+	}
+	cert, err := x509.ParseCertificate(i.DER)
+	if err != nil {
+		return nil, fmt.Errorf("decoding issuer %s: %w", i.ID, err)
+	}
+	i.setCertificate(cert)
+	return i, nil
+}
+
+// maxCachedIssuerBytes bounds an entry in the cache of issuers, which also holds deleted ones.
+const maxCachedIssuerBytes = 8 << 10
+
+// cachedIssuers is decodeIssuer with a cache for the entries that have not changed.
+func (e *Engine) cachedIssuers(rq *engine.Request) entryDecoder[issuer] {
+	return func(entry string, stored []byte) (*issuer, error) {
+		if len(stored) > maxCachedIssuerBytes {
+			return decodeIssuer(entry, stored)
+		}
+		i, err := e.issuers.Decode(rq, entry, stored, func([]byte) (*issuer, error) { return decodeIssuer(entry, stored) })
+		if err != nil {
+			return nil, err
+		}
+		return i.clone(), nil
+	}
+}
+
+func loadAuthority(tx *engine.Tx, decode entryDecoder[issuer]) (a *authority, err error) {
 	a = &authority{bySigner: map[signerID][]*issuer{}}
 	if err := assign(&a.CRL, defaultsOf(crlSchema)); err != nil {
 		return nil, err
@@ -98,10 +139,10 @@ func loadAuthority(tx *engine.Tx) (a *authority, err error) {
 	if _, err := tx.Load(authorityEntry, a); err != nil {
 		return nil, err
 	}
-	if a.Keys, err = loadFolder[key](tx, keyPrefix); err != nil {
+	if a.Keys, err = loadFolder(tx, keyPrefix, decodeJSON[key]); err != nil {
 		return nil, err
 	}
-	if a.Issuers, err = loadFolder[issuer](tx, issuerPrefix); err != nil {
+	if a.Issuers, err = loadFolder(tx, issuerPrefix, decode); err != nil {
 		return nil, err
 	}
 	// After a restore, a name can occur twice. It then means the older one, as it did in the snapshot.
@@ -112,13 +153,8 @@ func loadAuthority(tx *engine.Tx) (a *authority, err error) {
 		keys[string(k.Public)] = k
 	}
 	for _, i := range a.Issuers {
-		cert, err := x509.ParseCertificate(i.DER)
-		if err != nil {
-			return nil, fmt.Errorf("decoding issuer %s: %w", i.ID, err)
-		}
-		i.setCertificate(cert)
 		a.bySigner[i.signer] = append(a.bySigner[i.signer], i)
-		i.key = keys[string(cert.RawSubjectPublicKeyInfo)]
+		i.key = keys[string(i.cert.RawSubjectPublicKeyInfo)]
 		if err := i.loadRevocation(tx); err != nil {
 			return nil, err
 		}
@@ -126,12 +162,12 @@ func loadAuthority(tx *engine.Tx) (a *authority, err error) {
 	return a, nil
 }
 
-func loadFolder[T any](tx *engine.Tx, prefix string) (all []*T, err error) {
+func loadFolder[T any](tx *engine.Tx, prefix string, decode entryDecoder[T]) (all []*T, err error) {
 	for _, name := range tx.Names(prefix, "", math.MaxInt) {
 		stored, _ := tx.Peek(prefix + name)
-		v := new(T)
-		if err := json.Unmarshal(stored, v); err != nil {
-			return nil, fmt.Errorf("decoding %s%s: %w", prefix, name, err)
+		v, err := decode(prefix+name, stored)
+		if err != nil {
+			return nil, err
 		}
 		all = append(all, v)
 	}
