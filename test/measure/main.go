@@ -32,7 +32,7 @@ type experiment struct {
 var longExperiments = []string{
 	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
 	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory", "distance", "local-listener",
-	"namespaces", "namespace-interference", "idle-node", "bursts", "silent",
+	"namespaces", "namespace-interference", "idle-node", "bursts", "silent", "review",
 }
 
 const (
@@ -70,6 +70,7 @@ var experiments = []experiment{
 	{"binding", performancePage, measureBinding},
 	{"budgets", performancePage, measureBudgets},
 	{"identities", performancePage, measureIdentities},
+	{"review", performancePage, measureReview},
 	{"audit-report", performancePage, measureAuditReport},
 	{"keys", performancePage, measureKeys},
 	{"customers", performancePage, measureCustomers},

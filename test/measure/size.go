@@ -107,8 +107,9 @@ func fillByRestore(ctx context.Context, c *grovetest.Cluster, tokens int) error 
 	return nil
 }
 
-// addCopies creates n siblings of model, and returns the accessor of the last one.
-func addCopies(m *fsm.Machine, model token.Record, n int) (last token.Accessor, err error) {
+// addCopies creates n siblings of model, and returns the accessor of the last one. The entities, if there
+// are any, own the tokens in turn.
+func addCopies(m *fsm.Machine, model token.Record, n int, entities ...string) (last token.Accessor, err error) {
 	const entryItems = 1000
 	random := rand.NewChaCha8([32]byte{})
 	create := fsm.CreateToken{Caller: fsm.Caller{Token: model.Parent, Epoch: m.Epoch()}, Token: model}
@@ -119,6 +120,9 @@ func addCopies(m *fsm.Machine, model token.Record, n int) (last token.Accessor, 
 				create.Token.Meta = map[string]string{
 					"owner": userName(done / tokensPerOwner), "team": groupPolicy(done / tokensPerOwner),
 				}
+			}
+			if len(entities) > 0 {
+				create.Token.Login.Entity = entities[done%len(entities)]
 			}
 			random.Read(create.Token.Hash[:]) // never fails
 			if create.Token.Accessor, err = token.NewAccessor(random); err != nil {
