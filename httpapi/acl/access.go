@@ -41,7 +41,8 @@ func (a *ACL) RuleOf(alone *ACL, path string, list bool) (DecidingRule, bool) {
 		return DecidingRule{Capabilities: everyCapability}, alone.root
 	}
 	path = a.ruled(path)
-	bound := ACL{layers: alone.layers, identity: a.identity}
+	bound := *a
+	bound.layers = alone.layers
 	own := bound.ruleFor(path, list)
 	if own.permission == nil {
 		return DecidingRule{}, false

@@ -94,6 +94,8 @@ func (u *policyUsage) add(h *holderwalk.Holder) {
 		u.addTokenRole(h)
 	case wire.HolderLoginRole:
 		u.addLoginRole(h)
+	case wire.HolderOffer:
+		u.addOffer(h)
 	case wire.HolderToken:
 		u.addToken(h.Token)
 	}
@@ -147,6 +149,14 @@ func (u *policyUsage) addLoginRole(h *holderwalk.Holder) {
 		u.effects.addRole(h.ID, policies)
 	case mayAddDefault && entry.AddsDefault():
 		u.effects.addRole(h.ID, append(policies, policy.Default))
+	}
+}
+
+func (u *policyUsage) addOffer(h *holderwalk.Holder) {
+	if u.holds(h.Offer.Policies) {
+		u.Roles.Add(h.ID)
+		u.roleTexts = append(u.roleTexts, "the offer "+request.QuoteName(h.Name))
+		u.effects.addRole(h.ID, h.Offer.Policies)
 	}
 }
 

@@ -78,8 +78,8 @@ routes:
       groups: (object) The `count` and the `names` of the groups that list the policy.
       entities: (object) The same for the entities that list it.
       members: (object) The same for the further members of those groups and of their subgroups.
-      roles: (object) The same for the token roles that allow it, also by a glob, and for the roles and
-        users of login methods.
+      roles: (object) The same for the token roles that allow it, also by a glob, for the roles and
+        users of login methods, and for offers.
       incomplete: (boolean) The namespace has more than about four million tokens, entities and roles, so
         holders may be missing. `sys/grove/access/holders` has no such bound.
 
@@ -116,7 +116,7 @@ routes:
         `rule` if the caller may read the policy. `conditions` describes what may still refuse a request,
         such as rules on parameters, addresses and locks.
       next: (string) The value for `after`. It is empty on the last page.
-      changed: (boolean) Policies, token roles, groups or entities have changed since the first page.
+      changed: (boolean) Policies, token roles, offers, groups or entities have changed since the first page.
       unseen: (list of string) Sentences about the holders that a review cannot list.
     errors:
       400: The value of `after` belongs to another question, or precedes a restore or a promotion.

@@ -1,7 +1,7 @@
 // Package holderwalk visits all that can have policies: groups, entities, token roles, the roles and
-// users of login methods, and live service tokens.
+// users of login methods, offers, and live service tokens. Tickets have no rights, and are left out.
 //
-// Contract: a walk reads immutable copies of the state, and takes no lock. It evaluates no policy. The
+// Contract: a walk reads immutable copies of the state, so it takes no lock. It evaluates no policy. The
 // order of Page is the same on all replicas, so any node can continue at a Position. A holder that
 // exists during all pages is on exactly one of them.
 package holderwalk
@@ -26,7 +26,7 @@ import (
 
 // Kinds lists the kinds of holders in the order of a walk.
 var Kinds = []string{
-	wire.HolderGroup, wire.HolderEntity, wire.HolderTokenRole, wire.HolderLoginRole, wire.HolderToken,
+	wire.HolderGroup, wire.HolderEntity, wire.HolderTokenRole, wire.HolderLoginRole, wire.HolderOffer, wire.HolderToken,
 }
 
 // Scope is a namespace of a walk.
@@ -34,6 +34,7 @@ type Scope struct {
 	*namespace.Namespace
 	Reader request.ScopeReader
 	State  fsm.FrozenScope
+	Offers []fsm.Offer // sorted by name
 }
 
 // Holder is one step of a walk. It has the one pointer that belongs to its kind.
@@ -46,6 +47,7 @@ type Holder struct {
 	Entity *identity.Entity
 	Role   *role.Role
 	Entry  *Entry
+	Offer  *fsm.Offer
 	Token  *token.Record
 }
 
@@ -79,6 +81,12 @@ func New(rq *request.Context, last *namespace.Namespace) (*Walk, error) {
 		if s.State, err = s.Reader.Freeze(); err != nil {
 			return nil, err
 		}
+		s.Reader.View(func(v fsm.ScopeView) {
+			for _, name := range v.Offers().Names() {
+				offer, _ := v.Offers().Get(name)
+				s.Offers = append(s.Offers, offer)
+			}
+		})
 		w.Scopes = slices.Insert(w.Scopes, 0, s)
 		if n.ID == rq.Namespace.ID {
 			return w, nil
@@ -145,7 +153,8 @@ func (w *Walk) step(at Position, h *Holder) (more bool) {
 	if h.Entry != nil {
 		w.steps -= len(h.Entry.value) / bytesPerStep
 	}
-	return w.visit(h) && w.steps > 0
+	isTicket := h.Token != nil && h.Token.IsTicket()
+	return (isTicket || w.visit(h)) && w.steps > 0
 }
 
 // holdersOf yields the holders of one kind with their keys. The keys of an ordered walk ascend.
@@ -172,6 +181,12 @@ func (w *Walk) holdersOf(kind string, s *Scope) func(yield func(key string, h Ho
 			})
 		case wire.HolderLoginRole:
 			w.loginRoles(s, yield)
+		case wire.HolderOffer:
+			for _, o := range s.Offers {
+				if !yield(o.Name, Holder{ID: wire.OffersPath + o.Name, Name: o.Name, Offer: &o}) {
+					return
+				}
+			}
 		case wire.HolderToken:
 			s.State.TokensWithLogin(w.now, func(token.Login) bool { return true })(func(rec token.Record) bool {
 				return yield("", Holder{Token: &rec})

@@ -113,8 +113,8 @@ func (c *cursor) noteChanges(rq *request.Context, q *question) error {
 	return err
 }
 
-// digestRights returns a digest of the policies, token roles, groups and entities in the scopes of a walk.
-// It does not depend on their order, which differs between replicas.
+// digestRights returns a digest of the policies, token roles, offers, groups and entities in the scopes of
+// a walk. It does not depend on their order, which differs between replicas.
 func digestRights(rq *request.Context, walk *holderwalk.Walk) (digest [sha256.Size]byte, err error) {
 	var text []byte
 	add := func(values ...any) bool {
@@ -129,6 +129,7 @@ func digestRights(rq *request.Context, walk *holderwalk.Walk) (digest [sha256.Si
 		for _, p := range s.Reader.Policies() {
 			add(s.ID, p.Name, p.Version(), p.Expiration, p.TemplatesActive(), p.Text)
 		}
+		add(s.ID, s.Offers)
 		s.State.Roles(func(name string, r role.Role) bool { return add(s.ID, name, r) })
 		s.State.Identities().Groups(func(g *identity.Group) bool { return add(g.ID, g.Version, g.Epoch) })
 		s.State.Identities().Entities(func(e identity.Entity) bool {

@@ -16,6 +16,8 @@ import (
 type login struct {
 	*token.Record
 	via string // the account that gives an entity the policies of the record
+	// offer is set for the token that a person collects after an approval.
+	offer *fsm.Offer
 	// anybody marks the token of an unknown entity, whose values may fit any template.
 	anybody bool
 	// groups is set for the token that stands for a group, and holds that group and those that contain it.
@@ -33,6 +35,8 @@ func (r *review) loginsOf(h *holderwalk.Holder) []login {
 		return r.tokenRoleLogins(h)
 	case wire.HolderLoginRole:
 		return []login{r.entryLogin(h)}
+	case wire.HolderOffer:
+		return []login{{Record: r.assumedToken(h.Home, h.Offer.Policies, ""), anybody: true}}
 	}
 	if h.Token.HasPolicy(policy.Wrapping) { // it passes the gates only where it is unwrapped
 		return nil
@@ -122,4 +126,40 @@ func (r *review) tokenRoleLogins(h *holderwalk.Holder) (logins []login) {
 		logins = append(logins, login{Record: r.assumedToken(h.Home, listed, ""), anybody: true})
 	}
 	return logins
+}
+
+// collectedTokens returns the tokens that a login of a person can get by asking for the offers of its namespace.
+func (r *review) collectedTokens(h *holderwalk.Holder, l *login) (collected []login) {
+	if len(h.Home.Offers) == 0 || !r.isPerson(h, l) {
+		return nil
+	}
+	rights := h.Home.Reader.TokenACL(l.Record, 0)
+	for i := range h.Home.Offers {
+		o := &h.Home.Offers[i]
+		if !r.pace() || rights.CapabilitiesOn(wire.RequestAccessPath+o.Name, false)&policy.Update == 0 {
+			continue
+		}
+		rec := *l.Record
+		rec.Path = h.Home.ID.Key(token.RequestPath + o.Name)
+		rec.Policies = wire.Union(l.Policies, o.Policies)
+		rec.Limits = token.Limits{Generations: 1, LoginPolicies: l.Policies}.Pack()
+		collected = append(collected, login{Record: &rec, via: l.via, offer: o})
+	}
+	return collected
+}
+
+// methodsOfPeople are the types of the login methods whose tokens may ask for an offer.
+var methodsOfPeople = []string{"userpass", "ldap", "github", "jwt", "oidc"}
+
+// isPerson reports whether l is a person's own login, or stands for one.
+func (r *review) isPerson(h *holderwalk.Holder, l *login) (is bool) {
+	switch {
+	case h.Entity != nil:
+		for alias := range h.Entity.Aliases.All {
+			is = is || slices.Contains(methodsOfPeople, r.homes[h.Home].mounts[alias.Mount].Type)
+		}
+	case h.Token != nil && l.Login.Mount != "":
+		h.Home.Reader.View(func(v fsm.ScopeView) { is = v.Tickets().CheckOwnLogin(l.Hash, r.rq.State.Now) == nil })
+	}
+	return is
 }

@@ -95,39 +95,53 @@ func (r *review) pace() bool {
 	return r.err == nil
 }
 
-// appendRows appends the rows of a holder: at most one for each value of When.
+// appendRows appends the rows of a holder: at most one for each value of When. It omits a row that would
+// add nothing to an earlier one.
 func (r *review) appendRows(rows []wire.AccessHolder, h *holderwalk.Holder) []wire.AccessHolder {
-	direct, bySelfGrant := row{when: wire.AccessAfterLogin}, row{when: wire.AccessByOwnGrant}
-	if h.Kind == wire.HolderToken {
-		direct.when = wire.AccessNow
-	}
-	for _, l := range r.loginsOf(h) {
+	direct := row{when: cmp.Or(whenByKind[h.Kind], wire.AccessAfterLogin)}
+	approved, bySelfGrant := row{when: wire.AccessAfterApproval}, row{when: wire.AccessByOwnGrant}
+	logins := r.loginsOf(h)
+	for _, l := range logins {
+		reaches, grantsItself := &direct, &bySelfGrant
 		switch {
-		case r.q.policy != "":
-			direct.add(h, &l, r.accessByPolicy(&l))
-		case l.HasPolicy(policy.Root) && l.Limits == "":
-			bySelfGrant.add(h, &l, r.accessToPath(h, &l))
-			bySelfGrant.add(h, &l, r.selfGrant(h, &l))
-		default:
-			direct.add(h, &l, r.accessToPath(h, &l))
-			bySelfGrant.add(h, &l, r.selfGrant(h, &l))
+		case h.Offer != nil:
+			grantsItself = &direct
+		case r.q.policy == "" && l.HasPolicy(policy.Root) && l.Limits == "":
+			reaches = &bySelfGrant
 		}
+		reaches.add(h, &l, r.accessOf(h, &l))
+		grantsItself.add(h, &l, r.selfGrant(h, &l))
 	}
 	rows = r.appendRow(rows, h, &direct)
-	if hasAll := r.q.capability != "" && direct.found(); hasAll {
+	if asksForOneThing := r.q.capability != "" || r.q.policy != ""; asksForOneThing && direct.found() {
 		return rows
 	}
-	return r.appendRow(rows, h, &bySelfGrant)
+	for _, l := range logins {
+		for _, collected := range r.collectedTokens(h, &l) {
+			if a := r.accessOf(h, &collected); a != nil && (!direct.found() || a.capabilities&^direct.capabilities != 0) {
+				approved.add(h, &collected, a)
+			}
+			if !bySelfGrant.found() {
+				approved.add(h, &collected, r.selfGrant(h, &collected))
+			}
+		}
+	}
+	return r.appendRow(r.appendRow(rows, h, &approved), h, &bySelfGrant)
 }
 
-func (r *review) accessByPolicy(l *login) *access {
+var whenByKind = map[string]string{wire.HolderToken: wire.AccessNow, wire.HolderOffer: wire.AccessAfterApproval}
+
+// accessOf returns nil if a login has nothing of what the question asks for.
+func (r *review) accessOf(h *holderwalk.Holder, l *login) *access {
+	if r.q.policy == "" {
+		return r.accessToPath(h, l)
+	}
 	if !slices.Contains(r.rq.Node.PolicyNames(l.Record), r.q.policy) {
 		return nil
 	}
 	return &access{rules: []wire.AccessGrant{{Policy: r.q.policy}}}
 }
 
-// accessToPath returns nil if a login has none of the capabilities in question.
 func (r *review) accessToPath(h *holderwalk.Holder, l *login) (found *access) {
 	rights := r.scopes[len(r.scopes)-1].Reader.TokenACL(l.Record, r.q.anyCase)
 	if l.anybody || l.groups != nil {
@@ -205,8 +219,11 @@ func (r *review) reviewedPolicy(key policyKey) reviewedPolicy {
 func (r *review) pathTo(s *holderwalk.Scope) string { return s.Path[len(r.rq.Namespace.Path):] }
 
 // selfGrant returns the right with which a login can obtain all others, in its own namespace or in one on
-// the way to the path. It returns nil if there is none.
+// the way to the path. It returns nil if there is none, and for a question about a policy.
 func (r *review) selfGrant(h *holderwalk.Holder, l *login) *access {
+	if r.q.policy != "" {
+		return nil
+	}
 	key := selfGrantKey{r.rq.Node.RightsKey(l.Record), l.Login.Entity != "" || l.anybody || l.groups != nil}
 	found, known := r.selfGrants[key]
 	if known {

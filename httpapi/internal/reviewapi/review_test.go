@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -123,6 +125,45 @@ func TestHoldersThatCanGrantThemselves(t *testing.T) {
 	if i < 0 || rows[i].When != wire.AccessByOwnGrant || !slices.Equal(rows[i].Capabilities, []string{"read"}) {
 		t.Errorf("got %+v, want the root token, which reads and can grant itself", rows)
 	}
+}
+
+func TestOffersGiveAccessAfterApproval(t *testing.T) {
+	n := newRoot(t)
+	n.policy("dba", rule("kv/prod/db", "read"))
+	n.policy("admin", rule("sys/policies/acl/*", "update"))
+	n.policy("asker", rule(wire.RequestAccessPath+"prod", "update"))
+	n.policy("barred", rule("kv/*", "deny"))
+	n.Apply(&fsm.PutOffer{Offer: fsm.Offer{Name: "prod", Policies: []string{"dba"}, MaxTTL: time.Hour, Approvals: 1}})
+	n.Apply(&fsm.PutOffer{Offer: fsm.Offer{Name: "admin", Policies: []string{"admin"}, MaxTTL: time.Hour, Approvals: 1}})
+	amy := n.person("amy", []string{"asker"}, nil).Text("auth.client_token")
+	n.person("barred", []string{"asker", "barred"}, nil)
+	n.person("stranger", nil, nil)
+	n.token("program", obj{"policies": "asker"})
+	var offer fsm.Offer
+	n.Store.View(func(m *fsm.Machine) { offer, _ = m.View().Root().Offers().Get("prod") })
+	n.Apply(&fsm.RequestAccess{
+		Caller: fsm.Caller{Token: n.Store.Leader.ClusterIdentity().Salt.Hash(token.ID(amy)), Epoch: n.Store.Leader.Epoch()},
+		Key:    token.Hash{1}, ID: "ticketticketticketticket", Offer: "prod", Version: offer.Version(), Reason: "a", TTL: time.Hour,
+	})
+
+	const byOffer = " after_approval read dba::sys/grove/access/offers/prod:kv/prod/db"
+	n.wantRows(root, "path=kv/prod/db", "entity amy"+byOffer, "token userpass-amy"+byOffer,
+		"offer prod after_approval read dba:::kv/prod/db",
+		"offer admin after_approval admin:::sys/policies/acl/* a policy of any name can grant every path")
+	n.wantRows(root, "policy=dba&kind=offer,entity", "offer prod after_approval dba:::",
+		"entity amy after_approval dba::sys/grove/access/offers/prod:",
+		"entity barred after_approval dba::sys/grove/access/offers/prod:")
+	n.Get(root, "sys/grove/policy-holders/dba").Is("data.roles.names", []any{"sys/grove/access/offers/prod"})
+}
+
+func TestNoWildcardGrantsAReview(t *testing.T) {
+	n := newRoot(t)
+	red := n.child("red")
+	for pattern, want := range map[string]int{"*": 403, "red/*": 403, "red/sys/grove/access/*": 403, "red/" + holders: 200} {
+		red.call("GET", n.TokenWithPolicy(rule(pattern, "read", "sudo")), holders+"?path=kv/a", nil).Want(want)
+	}
+	n.Get(n.TokenWithPolicy(rule("sys/grove/*", "read", "sudo")), holders+"?path=kv/a").Want(403)
+	n.Get(n.TokenWithPolicy(rule(holders, "read")), holders+"?path=kv/a").Want(403)
 }
 
 func TestTeamSeesOnlyItsOwnHolders(t *testing.T) {

@@ -46,7 +46,9 @@ func (w *row) add(h *holderwalk.Holder, l *login, a *access) {
 		from := func(group, via string) {
 			w.grants = append(w.grants, wire.AccessGrant{Policy: rule.Policy, Group: group, Via: via, Rule: rule.Rule})
 		}
-		if l.groups == nil && l.HasPolicy(rule.Policy) {
+		if l.offer != nil && slices.Contains(l.offer.Policies, rule.Policy) {
+			from("", wire.OffersPath+l.offer.Name)
+		} else if l.groups == nil && l.HasPolicy(rule.Policy) {
 			from("", l.via)
 		}
 		if slices.Contains(w.owner.Policies.List(), rule.Policy) {
