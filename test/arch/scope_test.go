@@ -7,7 +7,7 @@ import (
 )
 
 // crossings lists the files outside of httpapi/request that leave the scope of their request, each with the reason.
-// All of them judge a credential, or serve the root namespace.
+// All of them judge credentials, or serve the root namespace.
 var crossings = map[string]string{
 	"httpapi/dead_self_revocation.go": "it records the logout of a token whose namespace is deleted",
 	"httpapi/decode_request.go":       "it enters the namespace that the request addresses",
@@ -24,7 +24,9 @@ var crossings = map[string]string{
 	"httpapi/internal/enginecall/call.go":               "the holder of a lease may belong to a namespace above",
 	"httpapi/internal/enginecall/caller_end.go":         "the caller ends with its ancestors in the namespaces above",
 	"httpapi/internal/enginecall/client_certificate.go": "the revocation of a certificate holds at every login",
+	"httpapi/internal/holderwalk/walk.go":               "a review follows its path into the namespaces below",
 	"httpapi/internal/incidentapi/source.go":            "root names a token of any namespace as a source",
+	"httpapi/internal/reviewapi/question.go":            "it finds the route of a path in a namespace below",
 	"httpapi/mounts/login_origin.go":                    "a login descends from its certificate, wherever that was issued",
 	"httpapi/mounts/own_credentials.go":                 "it admits an identity token, which only the root namespace issues",
 	"httpapi/oauthapi/introspect_and_revoke.go":         "it admits the tokens of the namespace that root's client names",

@@ -120,6 +120,7 @@ routes:
       unseen: (list of string) Sentences about the holders that a review cannot list.
     errors:
       400: The value of `after` belongs to another question, or precedes a restore or a promotion.
+      423: The path lies in a locked namespace.
     example: {path: secret/shop/db, capability: read, limit: 1}
 
   - route: DELETE sys/policies/acl/{name}

@@ -89,6 +89,9 @@ func (q *question) readPath(rq *request.Context, routes *mountview.Table, path s
 	if path == "" {
 		return apierror.BadRequest("the path names a namespace: want a path inside it")
 	}
+	if err := rq.State.RequireUnlocked(q.namespace); err != nil {
+		return err
+	}
 	below := q.namespace.Path[len(rq.Namespace.Path):]
 	if strings.HasSuffix(path, "/") {
 		q.unseen = append(q.unseen, "The answer for a folder omits the rules that name only some paths below it.")

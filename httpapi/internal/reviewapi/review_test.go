@@ -187,6 +187,8 @@ func TestTeamSeesOnlyItsOwnHolders(t *testing.T) {
 	}
 	blue.call("GET", auditor, holders+"?path=kv/a", nil).Want(403)
 	red.call("GET", auditor, holders+"?path=sys/audit", nil).Refused(400, "only in the root namespace")
+	n.set("sys/namespaces/api-lock/lock/red", nil)
+	n.Get(root, holders+"?path=red/kv/a").Want(423)
 }
 
 func TestCursor(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/holderwalk"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -97,7 +98,8 @@ func (r *review) tokenConditions(h *holderwalk.Holder) (conditions []string) {
 	rec := h.Token
 	var status fsm.TokenStatus
 	h.Home.Reader.View(func(v fsm.ScopeView) { status = v.Tokens().Status(rec.Hash, r.rq.State.Now) })
-	if status.Locked() {
+	suspension := request.Admission{Status: &status, Waived: ^request.SetOf(request.EntityGate, request.LockGate)}
+	if _, err := suspension.Pass(); err != nil {
 		conditions = append(conditions, "suspended: the token is locked, or its entity is disabled or deleted")
 	}
 	if len(rec.BoundCIDRs) > 0 {
