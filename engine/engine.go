@@ -310,8 +310,8 @@ type Login struct {
 	// InDirectory reports that an external system holds the user. A login that has waited for MFA
 	// passcodes then calls Renew, unless NotRenewable is set, to learn whether the user still exists.
 	InDirectory bool
-	// Account identifies a person's account in a directory or at a provider, whichever of its names the
-	// login has used. Logins with the same Account never approve each other's requests. It may be "".
+	// Account identifies a person's account, whichever of its names the login has used. It is "" for the
+	// login of a program. Only a login with an Account can ask for access or approve, and never for that Account.
 	Account string `json:",omitempty"`
 }
 

@@ -33,6 +33,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
@@ -142,7 +143,7 @@ type workCase struct {
 }
 
 // workCases has a worst-case command of each kind. Destructive commands come last.
-var workCases = append(mfaWorkCases(), []workCase{
+var workCases = append(slices.Concat(mfaWorkCases(), ticketWorkCases()), []workCase{
 	{core.KindInitialize, func(*largeState) core.Command { return &core.Initialize{ClusterID: "again"} }},
 	{core.KindOpenSession, func(*largeState) core.Command { return &core.OpenSession{Session: core.SessionID{0xff}, Node: "n1"} }},
 	{core.KindCreateNamespace, func(*largeState) core.Command { return fsmtest.NewNamespace(1) }},
@@ -714,6 +715,44 @@ func mfaWorkCases() []workCase {
 			}
 			return &loginmfa.DeleteMFAMethod{Caller: c.As(c.Root), ID: "m"}
 		}},
+	}
+}
+
+// ticketWorkCases returns the cases of tickets. The requester has as many requests as it may have.
+func ticketWorkCases() []workCase {
+	var amy, bob token.Hash
+	var requests []token.Accessor
+	ask := func(c *largeState) core.Command {
+		request := c.RequestAccess(amy, fsmtest.ProdOffer)
+		requests = append(requests, request.ID)
+		return request
+	}
+	var approve *ticket.ApproveAccess
+	return []workCase{
+		{ticket.KindPutOffer, func(*largeState) core.Command { return &ticket.PutOffer{Offer: fsmtest.ProdOffer} }},
+		{ticket.KindRequestAccess, func(c *largeState) core.Command {
+			amy = c.ApplyEntry(c.PersonLogin(c.auth, "requester"))[0].Token.Hash
+			bob = c.ApplyEntry(c.PersonLogin(c.auth, "approver"))[0].Token.Hash
+			for range ticket.MaxRequests - 1 {
+				c.ApplyEntry(ask(c))
+			}
+			return ask(c)
+		}},
+		{ticket.KindApproveAccess, func(c *largeState) core.Command {
+			approve = c.ApproveAccess(bob, requests[0])
+			return approve
+		}},
+		{ticket.KindCollectAccess, func(c *largeState) core.Command { return c.CollectAccess(amy, requests[0], approve.ID) }},
+		{ticket.KindDenyAccess, func(c *largeState) core.Command {
+			return &ticket.DenyAccess{Caller: c.As(bob), Request: requests[1], Offer: fsmtest.ProdOffer.Name}
+		}},
+		{ticket.KindIssueTicket, func(c *largeState) core.Command {
+			return &ticket.IssueTicket{Caller: c.As(amy), Key: amy, ID: "code", Purpose: "code", TTL: time.Minute}
+		}},
+		{ticket.KindRedeemTicket, func(c *largeState) core.Command {
+			return &ticket.RedeemTicket{Key: amy, Purpose: "code", Epoch: c.M.Epoch(), Token: c.CreateCommand(amy, nil).Token}
+		}},
+		{ticket.KindDeleteOffer, func(*largeState) core.Command { return &ticket.DeleteOffer{Name: fsmtest.ProdOffer.Name} }},
 	}
 }
 

@@ -82,6 +82,7 @@ func newContractTable(t *testing.T, empty contractState, home namespace.ID) *con
 	s.addAmendedAnswer(t)
 	s.addUndo(t)
 	s.addNamespaces(t)
+	s.addTickets(t)
 	for _, add := range []func(){
 		s.addTokens, s.addRevocations, s.addLocks, s.addRules, s.addMounts, s.addLeases, s.addSecrets, s.addBudgets,
 		s.addEntities, s.addGroups, s.addMFA, s.addAdoption, s.addMembers, s.addSite, s.addKeys, s.addCatalog,
@@ -113,6 +114,39 @@ func (s *contractTable) addNamespaces(t *testing.T) {
 	s.changes("namespaces", create, lock, &UnlockNamespace{ID: id})
 	s.takes("mounts", create, &DeleteNamespace{ID: id}) // its row stays for some entries
 	s.grants("roles", create, inside(&PutRole{Role: role.Role{Name: "r"}}), inside(&DeleteRole{Name: "r"}))
+}
+
+func (s *contractTable) addTickets(t *testing.T) {
+	offer := Offer{Name: "o", Policies: []string{"p"}, MaxTTL: time.Hour, Approvals: 1}
+	s.grants("offers", &PutOffer{Offer: offer}, &DeleteOffer{Name: "o"})
+
+	setUp := []Command{&PutOffer{Offer: offer}}
+	for i, name := range []string{"amy", "bob"} {
+		id, login := identity.ID{byte(1 + i)}, s.step(s.auth)
+		login.Login = &Login{Token: s.record(name)}
+		login.Login.Token.Login = token.Login{Mount: s.auth.UUID, Entity: id.String(), Proof: token.Proof{Account: name}.Pack()}
+		setUp = append(setUp, &PutEntity{Change: identity.EntityChange{ID: id, Create: true}}, &login)
+	}
+	ready := s.base
+	for _, c := range setUp {
+		ready = ready.after(t, contractInside(s.home, c))
+	}
+	epoch := ready.frozen.Header().Epoch
+	amy, bob := Caller{Token: s.hash("amy"), Epoch: epoch}, Caller{Token: s.hash("bob"), Epoch: epoch}
+	issues := func(probe string, log ...Command) {
+		s.changes(probe, slices.Concat(setUp, log)...).exception = exceptAbandoned
+	}
+	spends := func(log ...Command) { s.takes("tickets", slices.Concat(setUp, log)...).exception = exceptSpentTicket }
+
+	issue := &IssueTicket{Caller: amy, Key: s.hash("code"), ID: "code", Purpose: "code", TTL: time.Hour}
+	issues("tickets", issue)
+	spends(issue, &RedeemTicket{Key: issue.Key, Purpose: "code", Epoch: epoch, Token: s.record("child")})
+	ask := &RequestAccess{Caller: amy, Key: s.hash("r"), ID: "r", Offer: "o", Version: offer.Version(), Reason: "a", TTL: time.Hour}
+	approve := &ApproveAccess{Caller: bob, Request: "r", Offer: "o", Key: s.hash("ok"), ID: "ok"}
+	issues("tickets", ask)
+	issues("tickets.Request.Approvals", ask, approve)
+	spends(ask, &DenyAccess{Caller: bob, Request: "r", Offer: "o"})
+	spends(ask, approve, &CollectAccess{Caller: amy, Request: "r", Approvals: []token.Accessor{"ok"}, Hash: s.hash("c"), Accessor: "c"})
 }
 
 func (s *contractTable) addUndo(t *testing.T) {

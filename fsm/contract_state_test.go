@@ -77,6 +77,9 @@ func contractProbe(t *testing.T, m *core.Machine, probe string) (rows string, si
 		}
 		v := reflect.ValueOf(row)
 		for _, field := range path[1:] {
+			if v.IsZero() {
+				return nil
+			}
 			v = reflect.Indirect(v).FieldByName(field)
 		}
 		if v.IsZero() {

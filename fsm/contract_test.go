@@ -61,8 +61,10 @@ const (
 var (
 	// Sealed data are useless without their keys, and the settings of the archive are those of both sites.
 	exceptFromPrimary = []contractWay{wayAtStandby, wayAtPrimary}
-	// No way back continues an unfinished recovery.
+	// No way back continues an unfinished recovery, or keeps a ticket.
 	exceptAbandoned = []contractWay{wayAtPrimary}
+	// So a spent ticket stays spent in all of them.
+	exceptSpentTicket = []contractWay{waySnapshot, wayMoment, wayUndo, wayRecovery, wayAtStandby}
 	// Time never goes back.
 	exceptLatest = []contractWay{wayAtPrimary, wayRecovery}
 	// Some effects of a command are protections, which a Merger keeps whatever the fate of the others is.

@@ -89,6 +89,7 @@ func writeFixtures(t *testing.T) {
 		"burials":    samplePendingDeaths(t).machine,
 
 		"catalog":         sampleCatalog(t),
+		"tickets":         sampleTickets(t),
 		"hosting":         sampleHosting(t),
 		"plugin-uses":     samplePluginUses(t),
 		"namespaces":      sampleNamespaces(t),

@@ -272,7 +272,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	}
 	return &engine.Response{Login: &engine.Login{
 		TokenParams: u.TokenParams, Alias: name, DisplayName: name, Metadata: map[string]string{"username": name},
-		Data: name,
+		Data: name, Account: "userpass " + rq.Mount.UUID + " " + name,
 	}}, nil
 }
 

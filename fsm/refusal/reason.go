@@ -555,7 +555,6 @@ const (
 	NotOwnLogin             Reason = 2204
 	LoginOfOtherNamespace   Reason = 2205
 	LoginWithLimitedUses    Reason = 2206
-	LoginWithoutAccount     Reason = 2207
 	OfferName               Reason = 2208
 	OfferPolicies           Reason = 2209
 	OfferDuration           Reason = 2210

@@ -557,10 +557,9 @@ var texts = map[Reason]string{
 	TicketNotFound:     "the ticket is unknown, spent, expired or suspended",
 	TicketRotated:      "a ticket cannot be rotated",
 	NotOwnLogin: "this needs a person's own login: a service token with an entity, straight from userpass, LDAP, " +
-		"OIDC or GitHub, that no other token has made or rotated",
+		"OIDC or GitHub, that no other token has made or rotated. A login from before the upgrade must be repeated",
 	LoginOfOtherNamespace: "this needs a login of the namespace itself, and the token belongs to another one",
 	LoginWithLimitedUses:  "this needs a login without a limit on its uses",
-	LoginWithoutAccount:   "the login is older than the upgrade, and does not tell its account in the directory: log in again",
 	OfferName:             "the name of an offer has 1 to %d bytes, without slashes and control characters",
 	OfferPolicies:         "an offer needs at least one policy, and never has root or response-wrapping",
 	OfferDuration:         "the max_ttl of an offer is between 1s and %s",

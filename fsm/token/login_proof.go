@@ -26,7 +26,7 @@ type Proof struct {
 	// or lifts their restrictions.
 	Pinned bool
 	Groups Texts
-	// Account is a digest of the person's account in a directory or at a provider, or "". It is equal for
+	// Account is a digest of a person's account, and "" for the login of a program. It is equal for
 	// all names and login methods that lead to that account, although these may have different entities.
 	Account string
 }

@@ -15,9 +15,9 @@ var featureImports = map[string][]string{
 	"search":   {"tokenusage", "leases"},
 	"hosting":  {"leases"},
 	"incident": {"leases", "entity"},
-	"notice":   {"leases", "search"},
+	"notice":   {"leases", "search", "ticket"},
 	"entity":   {"loginmfa", "leases", "search"},
-	"recovery": {"loginmfa", "kvstore", "ratequota", "leases", "entity", "customer", "incident", "search"},
+	"recovery": {"loginmfa", "kvstore", "ratequota", "leases", "entity", "customer", "incident", "search", "ticket"},
 }
 
 // Areas are initialized, linked and merged in the order of the features.

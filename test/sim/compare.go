@@ -61,6 +61,7 @@ func (r *run) compareState() error {
 		r.model.compareLeaseQuotas(r.machine),
 		r.model.identities.compare(r.machine.Identities()),
 		r.model.compareRefusals(r.machine),
+		r.model.compareApprovals(r.machine),
 		r.model.compareMFA(r.machine.MFA()),
 		r.model.compareOwnTokens(r.machine, r.index),
 		r.model.compareBatches(r.machine),

@@ -122,6 +122,9 @@ func (g *generator) command() fsm.Command {
 }
 
 func (g *generator) plain() fsm.Command {
+	if g.r.IntN(400) == 0 || (g.raised && g.r.IntN(6) == 0) {
+		return g.approvalCommand()
+	}
 	if g.r.IntN(6) == 0 {
 		return g.identityCommand()
 	}

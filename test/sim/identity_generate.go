@@ -175,6 +175,9 @@ func (g *generator) entityLogin(path string) fsm.Command {
 	}
 	g.count++
 	proof := token.Proof{Mount: claim.Mount, GroupSource: claim.GroupSource}
+	if g.r.IntN(8) != 0 { // a person, whose account may have two names
+		proof.Account = oneOf(g, []string{claim.Name, claim.Name, claim.Name, "shared"})
+	}
 	return &fsm.EntityLogin{Claim: claim, Transact: fsm.Transact{
 		Caller: fsm.Caller{Epoch: g.m.config.epoch}, Mount: path, UUID: uuid,
 		Login: &fsm.Login{Alias: claim.Name, Token: token.Record{

@@ -29,6 +29,7 @@ type model struct {
 	rates      rateQuotaModel
 	catalog    catalogModel
 	mfa        mfaModel
+	approvals  approvalModel
 
 	certificates certificateModel
 
@@ -123,7 +124,7 @@ func (m *model) stale(c fsm.Command, caller *modelToken, epoch uint64) bool {
 		m.entityChanged(caller, epoch) {
 		return true
 	}
-	if m.ceilingsChanged(&caller.rec, epoch) || m.keysChanged(c, caller, epoch) {
+	if m.ceilingsChanged(&caller.rec, epoch) || m.keysChanged(c, caller, epoch) || m.approverChanged(c, epoch) {
 		return true
 	}
 	if tune, ok := c.(*fsm.TuneMount); ok && m.config.changed["mount "+tune.Mount.Path] > epoch {
@@ -182,6 +183,9 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applyMFA(c), nil
 	case *fsm.RevokeOwn, *fsm.LockOwn, *fsm.UnlockOwn, *fsm.DeleteHolderLocks:
 		return m.applyOwnCommand(c, caller), nil
+	case *fsm.PutOffer, *fsm.DeleteOffer, *fsm.RequestAccess, *fsm.ApproveAccess, *fsm.DenyAccess, *fsm.CollectAccess,
+		*fsm.IssueTicket, *fsm.RedeemTicket:
+		return m.applyApproval(c, caller)
 	case *fsm.Offboard:
 		return m.offboard(c), nil
 	case *fsm.PutEntity, *fsm.DeleteEntities, *fsm.PutEntityAlias, *fsm.DeleteEntityAlias,

@@ -75,7 +75,8 @@ func revokedByName(entry []byte, results []fsm.Result, undo []string) (named []t
 	return named
 }
 
-// compareRewound checks the tokens of the moment. Those that live at the end of the log must live in m.
+// compareRewound checks the tokens of the moment. Those that live at the end of the log must live in m,
+// except for tickets, of which none may.
 // Unless something is undone, m has no others, and they have the same uses, deadlines and keys.
 func (r *run) compareRewound(m, then *fsm.Machine, undone bool) error {
 	now := r.model.at
@@ -83,7 +84,9 @@ func (r *run) compareRewound(m, then *fsm.Machine, undone bool) error {
 		got, alive := m.LookupAccessor(a, now)
 		end, survives := r.machine.LookupAccessor(a, now)
 		switch {
-		case undone:
+		case alive && got.IsTicket():
+			return fmt.Errorf("ticket %s has survived", a)
+		case undone, end.IsTicket():
 		case alive != survives:
 			return fmt.Errorf("token %s lives: %v, and at the end of the log: %v", a, alive, survives)
 		case alive && (got.UsesLeft != end.UsesLeft || got.Deadline != end.Deadline):

@@ -67,7 +67,7 @@ func (m *model) rotate(c *fsm.RotateToken, caller *modelToken) fsm.Code {
 	}
 	k := &n.keys
 	switch overlaps := m.at < k.previousEnd; {
-	case slices.Equal(n.rec.Policies, []string{policy.Wrapping}), n.rec.NumUses > 0 && n.rec.UsesLeft == 0,
+	case slices.Equal(n.rec.Policies, []string{policy.Wrapping}), n.rec.IsTicket(), n.rec.NumUses > 0 && n.rec.UsesLeft == 0,
 		c.Reissue && !overlaps, !c.Reissue && overlaps && c.OverlapEnd != 0:
 		return fsm.Invalid
 	case k.all == nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/internal/view"
@@ -67,7 +68,11 @@ func populate(f *fsmtest.Fixture, n int) (arguments []any) {
 
 	login := f.Login(method, name)
 	login.Login.Token.Path, login.Login.Token.Login.Entity = home.Key(login.Login.Token.Path), person.String()
+	login.Login.Token.Login.Proof = token.Proof{Mount: method.Accessor, Account: name}.Pack()
 	top := *apply(login).Token
+	offer := ticket.Offer{Name: name, Policies: []string{name}, MaxTTL: time.Hour, Approvals: 1}
+	apply(&ticket.PutOffer{Caller: f.As(f.Root), Offer: offer})
+	request := apply(f.RequestAccess(top.Hash, offer)).Token.Accessor
 	create := f.CreateCommand(top.Hash, func(r *token.Record) { r.Path, r.NumUses = home.Key(r.Path), 5 })
 	create.Budgets = []budget.Limits{{Requests: 100}}
 	child := *apply(create).Token
@@ -90,7 +95,7 @@ func populate(f *fsmtest.Fixture, n int) (arguments []any) {
 		core.OwnTrees{Token: top.Hash, Entity: true}, &method, []mount.Mount{method},
 		&lease.Lease{ID: home.Key(draft.ID), Mount: engine.UUID},
 		&core.BatchToken{Parent: top.Accessor, Path: top.Path, Login: top.Login, Budget: child.Budget, Created: f.At, TTL: time.Hour},
-		10, f.At,
+		request, "", 10, f.At,
 	}
 }
 

@@ -1,8 +1,6 @@
 package ticket
 
 import (
-	"strings"
-
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -19,12 +17,12 @@ type person struct {
 
 // is reports whether Grove knows p and other to be one person.
 func (p *person) is(other *person) bool {
-	return p.entity.ID == other.entity.ID || (p.account != "" && p.account == other.account)
+	return p.entity.ID == other.entity.ID || p.account == other.account
 }
 
 // personOf returns the holder of the token ref, or a refusal unless that token is a person's own login
-// in the namespace home. Such a token comes straight from userpass, LDAP, OIDC or GitHub, has an entity,
-// and has been in no other hands. ref may be 0.
+// in the namespace home. Such a token comes straight from a login method that has named a person's
+// account, has an entity, and has been in no other hands. ref may be 0.
 func personOf(m *core.Machine, ref forest.Ref, home namespace.ID) (person, error) {
 	if ref == 0 {
 		return person{}, refusal.New(refusal.NotOwnLogin)
@@ -34,32 +32,17 @@ func personOf(m *core.Machine, ref forest.Ref, home namespace.ID) (person, error
 		return person{}, refusal.New(refusal.LoginOfOtherNamespace)
 	}
 	proof := rec.Login.Proof.Unpack()
-	method, _ := m.Mounts.ByAccessorIn(home, proof.Mount)
 	entity, hasEntity := m.Identities().OfToken(rec.Login.Entity)
 	// An origin shows that the credential of the login came from another token, or that another holder
 	// has obtained a key by a rotation.
 	isUnderived := rec.FromLogin() && rec.Orphan() && rec.Login.Origin == "" && rec.Limits == ""
 	switch {
-	case !isUnderived, !hasEntity, proof.Pinned, !isForPeople(method.Type, rec.Path):
+	case !isUnderived, !hasEntity, proof.Pinned, proof.Account == "":
 		return person{}, refusal.New(refusal.NotOwnLogin)
 	case rec.UseLimited():
 		return person{}, refusal.New(refusal.LoginWithLimitedUses)
-	case proof.Account == "" && method.Type != "userpass":
-		return person{}, refusal.New(refusal.LoginWithoutAccount)
 	}
 	return person{entity, proof.Account}, nil
-}
-
-// isForPeople reports whether a login at path, with a method of that type, is one that people use. The
-// JWT method also admits programs, which skip the provider's callback.
-func isForPeople(methodType, path string) bool {
-	switch methodType {
-	case "userpass", "ldap", "github":
-		return true
-	case "jwt", "oidc":
-		return strings.HasSuffix(path, "/oidc/callback")
-	}
-	return false
 }
 
 // CheckOwnLogin returns an error unless the token h is a person's own login in the namespace home.

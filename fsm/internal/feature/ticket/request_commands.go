@@ -271,7 +271,8 @@ func (c *CollectAccess) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 	// An incident follows each further line of an origin as it follows a holder that has rotated the token.
 	makers := m.Tokens.Forest.Token(x.Caller).Trail()
 	for _, a := range approvals {
-		makers = makers.RotatedBy(m.Tokens.Forest.Token(a.token).Trail(), token.StepIDOf(c.Accessor), x.At)
+		ofApprover := m.Tokens.Forest.Token(a.token).Trail()[:1] // the second line is that of the request
+		makers = makers.RotatedBy(ofApprover, token.StepIDOf(c.Accessor), x.At)
 	}
 	rec.Login.Origin = m.Tokens.Shorten(makers).Pack()
 	r := insertChild(m, x, rec, x.Caller)

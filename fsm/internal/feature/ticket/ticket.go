@@ -26,8 +26,10 @@ func issue(m *core.Machine, x *core.ApplyContext, t ticket, parent forest.Ref, t
 		Hash: t.Hash, Accessor: t.ID, Path: login.Namespace().Key(token.TicketPath + t.Purpose),
 		DisplayName: login.DisplayName, TTL: ttl, Login: login.Login.ForWrapping(), Constraints: above.Constraints,
 	}
-	if parent != x.Caller {
-		rec.Login.Origin = m.Tokens.Shorten(f.Token(x.Caller).Trail()).Pack()
+	if parent != x.Caller { // an approval also counts for the requester, as every child counts for its ancestors
+		rec.Login.Creators += " " + above.Login.Creators
+		makers := f.Token(x.Caller).Trail().RotatedBy(f.Token(parent).Trail(), token.StepIDOf(t.ID), x.At)
+		rec.Login.Origin = m.Tokens.Shorten(makers).Pack()
 	}
 	r := insertChild(m, x, rec, parent)
 	if r.Code == 0 {

@@ -3,6 +3,7 @@ package undo_test
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/ticket"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/internal/restore"
@@ -123,6 +125,38 @@ func TestChildWaitsForTheUndoOfItsParent(t *testing.T) {
 	s.send("again", revoke(child))
 	s.wantUndo("child", "1 token ended")
 	s.wantUndo("again", "1 token returned")
+}
+
+func TestLoginReturnsWithItsCollectedTokenAndWithoutItsTickets(t *testing.T) {
+	s := newSite(t)
+	auth := s.EnableAuthMount("up")
+	s.MustApply(&ticket.PutOffer{Offer: fsmtest.ProdOffer})
+	amy, bob := s.MustApply(s.PersonLogin(auth, "amy")).Token.Hash, s.MustApply(s.PersonLogin(auth, "bob")).Token.Hash
+	approved := func() *ticket.CollectAccess {
+		request := s.MustApply(s.RequestAccess(amy, fsmtest.ProdOffer)).Token.Accessor
+		return s.CollectAccess(amy, request, s.MustApply(s.ApproveAccess(bob, request)).Token.Accessor)
+	}
+	collected, pending := s.MustApply(approved()).Token, approved()
+	s.send("mistake", revoke(amy))
+	s.wantUndo("mistake", "2 token returned", "2 token ended")
+	if got := fsmtest.MustLookup(s.Fixture, collected.Hash); !reflect.DeepEqual(got, *collected) {
+		t.Errorf("got %+v, want %+v", got, collected)
+	}
+	s.WantRefused(core.NotFound, "no such access request", pending)
+}
+
+func TestOffersReturnWithTheirNamespace(t *testing.T) {
+	s, team := newSite(t), fsmtest.NamespaceID(1)
+	s.MustApply(fsmtest.NewNamespace(1))
+	s.MustApply(s.InNamespace(team, &ticket.PutOffer{Offer: fsmtest.ProdOffer}))
+	s.send("mistake", &core.DeleteNamespace{ID: team})
+	for s.M.ReclaimPending() {
+		s.Propose(&core.Tick{})
+	}
+	s.wantUndo("mistake", "1 namespace returned")
+	if got, _ := ticket.OffersOf(s.M).Get(team.Key("prod")); got.Version() != fsmtest.ProdOffer.Version() {
+		t.Errorf("got the offer %+v, want %+v", got, fsmtest.ProdOffer)
+	}
 }
 
 func TestTokensReturnWithTheirConstraints(t *testing.T) {
