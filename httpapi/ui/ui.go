@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/holderui"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/importui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/approvalui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/archiveui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
@@ -56,6 +57,7 @@ func families() []page.Family {
 		identityui.Family(),
 		policies.Family(),
 		reviewui.Family(),
+		approvalui.Family(),
 		settings.Family(),
 		camount.Family(),
 		pkiui.Family(),

@@ -38,9 +38,7 @@ func newAccessList(env *process.Env) *cobra.Command {
 	c.Long = "List the open requests that you may approve, your own requests, and the offers that you may ask for. " +
 		"The CSV file has only the requests. Past requests are in the audit trail."
 	c.Example = "  grove access list"
-	c.Flags().BoolVar(&csv, "csv", false, "print a CSV file for spreadsheets")
-	c.MarkFlagsMutuallyExclusive("csv", "format")
-	c.MarkFlagsMutuallyExclusive("csv", "field")
+	addCSVFlag(c, &csv)
 	return c
 }
 

@@ -162,8 +162,9 @@ func (s *session) approvalPage(id string) string {
 func (s *session) awaitApproval(id string) (r wire.AccessRequest, err error) {
 	poller := s.client.Preparatory()
 	poller.ExtendTimeout(longPoll)
+	var query url.Values // the first read does not wait, so that a wrong login shows at once
 	for interrupted := false; ; {
-		a, err := poller.Call(s.ctx, http.MethodGet, accessRequestPath(id), url.Values{"wait": {longPoll.String()}}, nil)
+		a, err := poller.Call(s.ctx, http.MethodGet, accessRequestPath(id), query, nil)
 		switch {
 		case s.ctx.Err() != nil:
 			return r, fmt.Errorf("the wait was interrupted, and the request stays open. Continue with: %s", s.resumeCommand(id))
@@ -187,6 +188,10 @@ func (s *session) awaitApproval(id string) (r wire.AccessRequest, err error) {
 		if r.State != wire.RequestPending {
 			return r, refuseUnapproved(&r)
 		}
+		if !r.CanCollect {
+			return r, process.Exit(2, errors.New("only the login that asked can collect the token: use that login, or ask again"))
+		}
+		query = url.Values{"wait": {longPoll.String()}}
 	}
 }
 

@@ -22,6 +22,8 @@ func accessRequestIn(state string) wire.AccessRequest {
 		Requester: wire.AccessParty{Name: hostileReason}, ApprovalsRequired: 1, Risks: []string{"dba amounts to root"},
 	}
 	switch state {
+	case wire.RequestPending:
+		r.CanCollect = true
 	case wire.RequestApproved:
 		r.Approvals = []wire.AccessParty{{Name: "userpass-bob"}}
 	case wire.RequestDenied:
@@ -90,6 +92,10 @@ func TestInterruptedAccessRequestResumes(t *testing.T) {
 	f = newFakeServer(t, answerInTurn(accessRequestIn(wire.RequestApproved), "granted"))
 	if got := runAt(t, f.URL, "access", "request", "-resume=id1", "-token-only"); got.code != 0 || got.out != "granted" {
 		t.Errorf("got %+v, want the token", got)
+	}
+	f = newFakeServer(t, answerInTurn(wire.AccessRequest{State: wire.RequestPending}))
+	if got := runAt(t, f.URL, "access", "request", "-resume=id1"); got.code != 2 || !strings.Contains(got.errOut, "login that asked") {
+		t.Errorf("another login: got %+v, want the code 2 without a wait", got)
 	}
 }
 
