@@ -94,8 +94,10 @@ func (r *reader) doubt(seen *sightings) string {
 	switch {
 	case r.Nodes == nil:
 		return "the members of the cluster are unknown"
+	case r.hasGap(auditlog.NoRecords):
+		return "a node has no record in them"
 	case !r.basis.Complete:
-		return "records are missing"
+		return "a file is damaged, or records are missing"
 	case r.hasGap(auditlog.Interrupted):
 		return "a node has interrupted its recording"
 	case r.hasGap(auditlog.Unnumbered), seen.lacksOrigins:
