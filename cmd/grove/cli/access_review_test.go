@@ -93,7 +93,8 @@ func TestAccessUsedCountsEachWayToASecret(t *testing.T) {
 		"amy, auth/userpass/login/amy, read, 2", "amy, auth/userpass/login/amy > auth/token/create, read metadata, 1",
 		"root, root token, copy from, 1", "root, root token, create, 1")
 	s.wantUses("apps/stage/db", "root, root token, copy to, 1")
-	s.wantUses("apps/prod/d")
+	s.wantUses("apps/prod/d", "root, root token, copy from, 1") // the record of a folder lists no secrets
+	s.wantUses("apps/pro")
 	s.wantUses("app/orders/", "bob, auth/userpass/login/bob, check read, 2")
 }
 
