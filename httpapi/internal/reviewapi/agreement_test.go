@@ -17,11 +17,11 @@ import (
 // namespace as its top, and each other one a namespace of its own.
 const setsPerServer = 10
 
-// TestReviewAgreesWithRealRequests generates policies, people, groups, roles and tokens in two nested
-// namespaces. Each holder then sends real requests, and must have a row exactly for those that are allowed.
+// TestReviewAgreesWithRealRequests generates policies, people, groups, roles, offers and tokens in two
+// nested namespaces. Each holder then sends real requests, and must have a row exactly for those that are allowed.
 func TestReviewAgreesWithRealRequests(t *testing.T) {
 	verdicts := map[string]int{}
-	for server := range sample.Size(1000/setsPerServer, 25) {
+	for server := range sample.Size(1000/setsPerServer, 33) {
 		t.Run(fmt.Sprint(server), func(t *testing.T) {
 			top := newRoot(t)
 			for i := range setsPerServer {
@@ -36,7 +36,9 @@ func TestReviewAgreesWithRealRequests(t *testing.T) {
 		})
 	}
 	t.Log(verdicts)
-	for _, kind := range []string{wire.HolderEntity, wire.HolderTokenRole, wire.HolderLoginRole, wire.HolderToken} {
+	for _, kind := range []string{
+		wire.HolderEntity, wire.HolderTokenRole, wire.HolderLoginRole, wire.HolderToken, afterApproval + wire.HolderEntity,
+	} {
 		if verdicts[kind+" allowed"] == 0 || verdicts[kind+" refused"] == 0 {
 			t.Errorf("got %v, want allowed and refused requests of each %s", verdicts, kind)
 		}
@@ -99,13 +101,19 @@ func (g *generator) populate(n tenant, home string, starts ...string) {
 	g.writePolicies(n, starts)
 	n.policy("maker", rule("auth/token/create*", "update"))
 
+	n.policy("asker", rule(wire.RequestAccessPath+"offer", "update"))
+	n.policy("approver", rule(wire.ApproveAccessPath+"offer", "update"))
+	n.set(wire.OffersPath+"offer", obj{"policies": []string{g.pick(allPolicies...)}, "max_ttl": "1h"})
+
 	var entities []string
+	var logins []*apitest.Response
 	for _, name := range []string{"a", "b", "c"} {
 		own := g.some(allPolicies)
-		login := n.person(name, append(own, "maker"), obj{
+		login := n.person(name, append(own, "maker", g.pick("asker", "default")), obj{
 			"policies": g.some(allPolicies[:3]), "metadata": obj{g.pick("team", "team", "other"): g.pick("a", "b")},
 		})
 		id := addToken(login)
+		logins = append(logins, login)
 		entities = append(entities, login.Text("auth.entity_id"))
 		add(wire.HolderEntity, login.Text("auth.entity_id"), id)
 		add(wire.HolderLoginRole, "auth/userpass/users/"+name, id)
@@ -124,6 +132,14 @@ func (g *generator) populate(n tenant, home string, starts ...string) {
 			"name": name, "policies": g.some(allPolicies), "metadata": obj{"team": g.pick("a", "b")},
 			"member_entity_ids": g.some(entities), "member_group_ids": subgroups,
 		}).Text("data.id")}
+	}
+	approver := n.person("approver", []string{"approver"}, nil).Text("auth.client_token")
+	for _, login := range logins {
+		if a := collect(n, login.Text("auth.client_token"), approver); a != nil {
+			collected := addToken(a)
+			add(afterApproval+wire.HolderEntity, login.Text("auth.entity_id"), collected)
+			add(afterApproval+wire.HolderToken, login.Text("auth.accessor"), collected)
+		}
 	}
 	addToken(n.set("auth/token/create", obj{"policies": append(g.some(allPolicies), "default")}))
 	n.set("auth/token/revoke", obj{"token": n.token("revoked", obj{"policies": allPolicies})})
@@ -148,6 +164,34 @@ func (g *generator) populate(n tenant, home string, starts ...string) {
 		}
 	}
 	add(wire.HolderTokenRole, "auth/token/roles/r", ofRole...)
+}
+
+// afterApproval precedes the kind of a holder in the key of its second row.
+const afterApproval = "approved "
+
+// collect returns the response with the token of the offer, or nil if the login may not ask for it.
+func collect(n tenant, login, approver string) *apitest.Response {
+	asked := n.call("POST", login, wire.RequestAccessPath+"offer", obj{"reason": "work"})
+	if asked.Status == 403 {
+		return nil
+	}
+	id := asked.Want(200).Text("data.id")
+	n.call("POST", approver, wire.ApproveAccessPath+"offer", obj{"id": id}).Want(200)
+	return n.call("POST", login, wire.AccessRequestsPath+"/"+id+"/collect", nil)
+}
+
+// keepGains reduces each row after an approval to the capabilities that its holder lacks without one.
+func keepGains(rows map[string][]string) {
+	for key, capabilities := range rows {
+		if !strings.Contains(key, afterApproval) {
+			continue
+		}
+		held := rows[strings.Replace(key, afterApproval, "", 1)]
+		rows[key] = slices.DeleteFunc(slices.Clone(capabilities), func(c string) bool { return slices.Contains(held, c) })
+		if len(rows[key]) == 0 {
+			delete(rows, key)
+		}
+	}
 }
 
 func (g *generator) writePolicies(n tenant, starts []string) {
@@ -225,13 +269,18 @@ func (g *generator) compare(n tenant, path, home string, allowed map[string][]st
 		}
 		for _, h := range n.review(root, fmt.Sprintf("path=%s&capability=%s&limit=%d", path, capability, 1+g.IntN(40))) {
 			key := home + h.Namespace + " " + h.Kind + " " + h.ID
+			if h.When == wire.AccessAfterApproval {
+				key = strings.Replace(key, " ", " "+afterApproval, 1)
+			}
 			if got[key] != nil || len(h.Grants) == 0 {
 				n.Errorf("seed %d: %s is listed twice, or without a grant", g.seed, key)
 			}
-			if h.Kind != wire.HolderGroup && h.Name != "root" { // a group sends no request
+			if sendsRequests := h.Kind != wire.HolderGroup && h.Kind != wire.HolderOffer; sendsRequests && h.Name != "root" {
 				got[key] = slices.Sorted(slices.Values(h.Capabilities))
 			}
 		}
+		keepGains(got)
+		keepGains(want)
 		if !maps.EqualFunc(got, want, slices.Equal) {
 			n.Errorf("seed %d: %s %s%s: the review has\n%v\nreal requests allow\n%v", g.seed, capability, n.path, path, got, want)
 		}

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -133,18 +131,13 @@ func TestOffersGiveAccessAfterApproval(t *testing.T) {
 	n.policy("admin", rule("sys/policies/acl/*", "update"))
 	n.policy("asker", rule(wire.RequestAccessPath+"prod", "update"))
 	n.policy("barred", rule("kv/*", "deny"))
-	n.Apply(&fsm.PutOffer{Offer: fsm.Offer{Name: "prod", Policies: []string{"dba"}, MaxTTL: time.Hour, Approvals: 1}})
-	n.Apply(&fsm.PutOffer{Offer: fsm.Offer{Name: "admin", Policies: []string{"admin"}, MaxTTL: time.Hour, Approvals: 1}})
+	n.set(wire.OffersPath+"prod", obj{"policies": "dba", "max_ttl": "1h"})
+	n.set(wire.OffersPath+"admin", obj{"policies": "admin", "max_ttl": "1h"})
 	amy := n.person("amy", []string{"asker"}, nil).Text("auth.client_token")
 	n.person("barred", []string{"asker", "barred"}, nil)
 	n.person("stranger", nil, nil)
 	n.token("program", obj{"policies": "asker"})
-	var offer fsm.Offer
-	n.Store.View(func(m *fsm.Machine) { offer, _ = m.View().Root().Offers().Get("prod") })
-	n.Apply(&fsm.RequestAccess{
-		Caller: fsm.Caller{Token: n.Store.Leader.ClusterIdentity().Salt.Hash(token.ID(amy)), Epoch: n.Store.Leader.Epoch()},
-		Key:    token.Hash{1}, ID: "ticketticketticketticket", Offer: "prod", Version: offer.Version(), Reason: "a", TTL: time.Hour,
-	})
+	n.Post(amy, wire.RequestAccessPath+"prod", obj{"reason": "its ticket is no holder"}).Want(200)
 
 	const byOffer = " after_approval read dba::sys/grove/access/offers/prod:kv/prod/db"
 	n.wantRows(root, "path=kv/prod/db", "entity amy"+byOffer, "token userpass-amy"+byOffer,
