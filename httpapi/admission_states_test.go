@@ -177,6 +177,7 @@ func newMatrixServerWith(t *testing.T, state string, defaults obj, additions ...
 func (s *matrixServer) createToken(defaults, fields obj) {
 	s.Put(rootID, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }
 		path "sys/grove/incidents/*" { capabilities = ["read", "list", "update", "sudo"] }
+		path "sys/grove/access/holders" { capabilities = ["read", "update", "sudo"] }
 		path "sys/grove/access/offers*" { capabilities = ["read", "list", "update", "delete"] }
 		path "sys/grove/access/request/*" { capabilities = ["update"] }
 		path "sys/grove/access/approve/*" { capabilities = ["update"] }

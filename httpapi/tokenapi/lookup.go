@@ -109,10 +109,13 @@ func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.
 func showApproval(rq *request.Context, rec *token.Record) *wire.TokenApproval {
 	approval := &wire.TokenApproval{Offer: path.Base(rec.Path)}
 	rq.Scope().View(func(v fsm.ScopeView) {
-		home := fsm.AcrossNamespaces(v).HomeOf(rec)
 		for _, id := range rec.Approvers() {
-			e, _ := home.Identities().OfToken(id)
-			approval.Approvers = append(approval.Approvers, wire.Approver{EntityID: id, EntityName: e.Name})
+			e, _ := v.Identities().OfToken(id)
+			approver := wire.Approver{EntityID: id, EntityName: e.Name, Accounts: []string{}}
+			for alias := range e.Aliases.All {
+				approver.Accounts = append(approver.Accounts, alias.Name)
+			}
+			approval.Approvers = append(approval.Approvers, approver)
 		}
 	})
 	return approval

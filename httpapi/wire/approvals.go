@@ -75,4 +75,6 @@ type TokenApproval struct {
 type Approver struct {
 	EntityID   string `json:"entity_id"`
 	EntityName string `json:"entity_name"` // "" if the entity is gone
+	// Accounts holds the names of the entity's aliases, which tell more than a generated EntityName.
+	Accounts []string `json:"accounts"`
 }

@@ -220,6 +220,7 @@ func TestRestrictionStopsItsObject(t *testing.T) {
 		p.wantDifferences(r, "restriction sys/policies/acl/approved", "restriction sys/policies/acl/second",
 			"restriction auth/token/roles/bound", "restriction sys/policies/egp/hours")
 		wantMention(t, r.Manual, "the setting colour")
+		wantMention(t, r.Differences, "grove access offer")
 	}
 	for _, path := range []string{"sys/policies/acl/approved", "sys/policies/acl/second", "auth/token/roles/bound"} {
 		p.Get(root, path).Want(404)

@@ -24,7 +24,7 @@ routes:
       +: offer
     errors:
       403: The caller is a collected token.
-    example: {policies: web, max_ttl: 1h, description: The production database}
+    example: {policies: [web], max_ttl: 1h, description: The production database}
 
   - route: GET sys/grove/access/offers/{name}
     summary: Reads an offer.

@@ -296,7 +296,7 @@ objects:
       namespace_path: (string; optional) The path of its [namespace](../namespaces.md), unless that is the
         root namespace.
       approval: (object; optional) For a [collected token](../approvals.md), its `offer`, and its `approvers`
-        with `entity_id` and `entity_name`.
+        with `entity_id`, `entity_name` and the names of their `accounts`.
       creators: (list of string; optional) The IDs of further entities for which the token
         [counts](../creators.md). It stops with each of them.
       issuers: (list of string; optional) The IDs of the entities that have

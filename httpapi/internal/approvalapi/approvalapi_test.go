@@ -169,8 +169,8 @@ func TestApprovedRequestYieldsOneToken(t *testing.T) {
 			s.collect(amy, id).Want(404)
 			s.call("GET", amy, "kv/prod", nil).Want(403)
 			s.call("GET", token, "kv/prod", nil).Want(200)
-			s.call("GET", token, "auth/token/lookup-self", nil).Is("data.path", askPath).
-				Is("data.approval", obj{"offer": "prod", "approvers": arr{obj{"entity_id": s.ben.entity, "entity_name": "ben"}}})
+			s.Get(token, "auth/token/lookup-self").Is("data.path", askPath).
+				Is("data.approval", obj{"offer": "prod", "approvers": arr{obj{"entity_id": s.ben.entity, "entity_name": "ben", "accounts": arr{"ben"}}}})
 			s.Clock = s.Clock.Add(30*time.Minute + time.Second)
 			s.call("GET", token, "kv/prod", nil).Want(403)
 		})
