@@ -31,6 +31,7 @@ func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
 	if t != nil {
 		a.Token, a.Status, a.InDoubt = &t.Record, &t.Status, t.InDoubt
 		a.NamespaceRefusal = rq.State.homeRefusal(&t.Record)
+		rq.describeAccess(&a)
 	}
 	return a
 }
@@ -46,6 +47,7 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 		InDoubt:          rq.Auth.InDoubt,
 		Waived:           SetOf(WrappingGate), // the policy of a wrapping token confines it
 	}
+	rq.describeAccess(&a)
 	if g.passesLocks(rt) {
 		a.Waived |= SetOf(LockGate)
 	}

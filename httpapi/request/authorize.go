@@ -88,8 +88,12 @@ func (p *callerPermission) Permitted() bool {
 	asked := rq.ACLRequest(rt)
 	*d = rules.Allowed(asked)
 	rq.Auth.DecidedBy = rules
-	if !d.Allowed && rt.Enters(ByToken) { // a ByToken route needs no grant, but a deny holds
+	rq.Auth.WithoutGrant = !d.Allowed && rt.waivesGrant(rq)
+	if rq.Auth.WithoutGrant { // a deny still holds
 		d.Allowed = !rules.Forbids(asked)
+	}
+	if rq.exchangesConsent(&rq.Caller) { // the person has allowed this child by her consent
+		*d = acl.Decision{Allowed: true}
 	}
 	callsPlugin := rt != nil && rt.CallsPlugin
 	if d.Allowed && !d.Root && callsPlugin {

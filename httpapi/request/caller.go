@@ -30,6 +30,7 @@ type Authorization struct {
 	TargetExists        bool            // the write is an update, not a create
 	Status              fsm.TokenStatus // of the caller
 	InDoubt             bool            // see InspectedToken
+	WithoutGrant        bool            // no policy grants the request; see ByToken and Route.WaivesGrant
 	// ReportedClient is the address of the client for which a gateway asks, or zero.
 	ReportedClient netip.Addr
 

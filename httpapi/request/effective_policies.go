@@ -35,6 +35,9 @@ func (n *Node) effectivePolicies(v fsm.ScopeView, rec *token.Record) (names, wit
 
 // unscopedPolicies is effectivePolicies before the scope of the token is applied.
 func (n *Node) unscopedPolicies(v fsm.ScopeView, rec *token.Record) (names, withheld []string) {
+	if rec.Access().Kind == token.SignIn { // it has the person's entity, but none of her rights
+		return nil, nil
+	}
 	entity, ok := v.Identities().OfToken(rec.Login.Entity)
 	if !ok || rec.HasPolicy(policy.Root) { // root is never combined with another policy
 		return rec.Policies, nil

@@ -12,7 +12,7 @@ import (
 )
 
 // Exchange holds the terms that a token exchange adds to the token creation or the login that
-// carries it out. The terms grant no rights.
+// carries it out. Only Resource grants a right.
 type Exchange struct {
 	Constraints token.Constraints
 	// End is the latest time at which the token of a login may expire, or zero.
@@ -20,6 +20,9 @@ type Exchange struct {
 	// Clients has the trails of the client and of the actor. The new token descends from them as
 	// well as from its subject.
 	Clients token.Trail
+	// Resource is the URI of a resource whose AppRole is the actor, or "". A consent to that resource
+	// may then create its one generation of children, without a grant.
+	Resource string
 }
 
 // ExchangeError refuses an exchange that asks for more than its subject has.

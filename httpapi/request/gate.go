@@ -124,8 +124,11 @@ type Admission struct {
 	// Certificate is that of the client, and may be nil.
 	Certificate CertificateSource
 	// Audience reports whether a name stands for the service that receives the token. It is nil for
-	// Grove's own API, at which a token of any audience is renewed, exchanged and revoked.
+	// Grove's own API, at which a token of any audience is renewed, exchanged and revoked, unless it
+	// is that of a sign-in or a consent.
 	Audience   func(name string) bool
+	AtUserInfo bool // the entrance is the only one for the token of a sign-in
+	Offered    bool // the resource of a consent still offers it
 	Permission Permission
 	Rate       RateCounter // nil if the request is not counted
 	Cost       uint64      // the units that each budget of the token must have left
@@ -211,8 +214,8 @@ func (a Admission) presented() token.Binding {
 }
 
 func checkAudience(a Admission) error {
-	if a.Audience == nil {
-		return nil
+	if err := checkAccess(a); err != nil || a.Audience == nil {
+		return err
 	}
 	if names := a.Token.Constraints.Audience(); len(names) > 0 && !slices.ContainsFunc(names, a.Audience) {
 		return ErrWrongAudience

@@ -48,6 +48,9 @@ type Route struct {
 	// exists. It runs after the gates, and only for a caller with a token. If it returns a function,
 	// the pipeline calls that function without a request slot, and then admits the request again.
 	CheckExistence func(rq *Context) (ask func() error)
+	// WaivesGrant reports whether the caller enters as at ByToken. It may be nil. It runs outside of a
+	// view, and only if no policy grants the request.
+	WaivesGrant func(rq *Context) bool
 	// CallsPlugin makes a request give up its slot before the handler runs, so that a slow plugin delays only its
 	// own mount.
 	CallsPlugin bool
@@ -97,6 +100,14 @@ func (rt *Route) Reads(op acl.Operation) bool {
 	}
 	o, ok := rt.Ops[op]
 	return !ok || !o.Write
+}
+
+// waivesGrant reports whether the caller needs no grant for the route. rt may be nil.
+func (rt *Route) waivesGrant(rq *Context) bool {
+	if rt != nil && rt.WaivesGrant != nil {
+		return rt.WaivesGrant(rq)
+	}
+	return rt.Enters(ByToken)
 }
 
 // HasField reports whether an operation of the route takes that field. rt may be nil.

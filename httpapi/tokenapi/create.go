@@ -67,7 +67,7 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 	}}
 	for _, step := range []func() error{
 		d.checkNamespace, d.checkKind, d.checkExchange, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames,
-		d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
+		d.markChildOfConsent, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
 		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.withholdIssuer, d.inheritLimits,
 		d.bindToCreator, d.constrain,
 		d.inheritProof, d.chooseUsageTracking, d.inheritCustomer,

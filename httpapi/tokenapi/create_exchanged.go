@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -19,6 +20,16 @@ func (d *tokenDraft) checkExchange() error {
 		rq.Auth.Decision.Sudo, d.elevated = false, false
 	}
 	return rq.Input.Exchange.Check(rq.Node.PolicyNames(&rq.Caller), rq.Caller.Constraints.Audience())
+}
+
+// markChildOfConsent gives the child of a consent the source path by which the gates find its resource.
+func (d *tokenDraft) markChildOfConsent() error {
+	if access := d.rq.Caller.Access(); access.Kind == token.Consent {
+		access.Kind = token.Exchanged
+		d.rec.Path = access.Path()
+		d.rec.DisplayName = string(access.Kind) + "-" + access.Target
+	}
+	return nil
 }
 
 // chooseScopedPolicies is choosePolicies for an exchange with a scope. The new token normally gets

@@ -65,9 +65,11 @@ func (c *PutSetting) GoingBack(*Machine) Outcome {
 	return DeletionHolds(c, "setting "+key, func(m *Machine) bool { value, _ := m.settings.Get(key); return value != nil })
 }
 
-// grantingSettings has the prefixes of the settings that give access: gateways, and the roles of
-// identity tokens.
-var grantingSettings = []string{"gateway/", "oidc/role/"}
+// grantingSettings has the prefixes of the settings that give access: gateways, the roles of
+// identity tokens, and those of sign-in and consent.
+var grantingSettings = []string{
+	"gateway/", "oidc/role/", "oidc/provider/", "oidc/client/", "oidc/assignment/", "oauth2/resource/",
+}
 
 // Check has nothing to do: setting.Table.With validates each entry.
 func (*settingTable) Check(*Machine) error { return nil }

@@ -69,6 +69,21 @@ func TestRewindKeepsRemovalsUnlessTheyAreUndone(t *testing.T) {
 	}
 }
 
+func TestRewindKeepsTheDeletionOfSettingsThatGiveAccess(t *testing.T) {
+	for _, key := range []string{"oidc/provider/p", "oidc/client/c", "oidc/assignment/a", "oauth2/resource/r"} {
+		for _, undo := range [][]string{nil, {"request"}} {
+			b := fsmtest.NewRightsFixture(t)
+			b.MustApply(&core.PutSetting{Entry: setting.Entry{Key: key, Value: []byte("{}")}})
+			rw := b.MarkMoment(restore.RewindConfig{Undo: undo})
+			b.MustApply(b.ForRequest("request", &core.PutSetting{Entry: setting.Entry{Key: key}}))
+			b.Rewind(rw)
+			if value, _ := b.M.Settings().Get(key); (value != nil) != (undo != nil) {
+				t.Errorf("%s, undoing %q: got the value %q, want one only after an undo", key, undo, value)
+			}
+		}
+	}
+}
+
 func TestRewindKeepsWhatWasGivenAgain(t *testing.T) {
 	for undo, want := range map[string][]string{
 		"":        {"all", "external", "own", "team"},

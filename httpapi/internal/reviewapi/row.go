@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/holderwalk"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -107,6 +108,9 @@ func (r *review) tokenConditions(h *holderwalk.Holder) (conditions []string) {
 	}
 	if !rec.Constraints.Binding().IsZero() {
 		conditions = append(conditions, "only with its client certificate")
+	}
+	if access := rec.Access(); access.Kind == token.Consent {
+		conditions = append(conditions, "only through the resource "+access.Target+", while that offers the consent")
 	}
 	return conditions
 }
