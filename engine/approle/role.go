@@ -31,6 +31,12 @@ type role struct {
 
 func roleName(rq *engine.Request) string { return strings.ToLower(rq.Text("role_name")) }
 
+// HasRole reports whether the storage of an AppRole method has a role with that name, in lower case.
+func HasRole(tx *engine.Tx, name string) bool {
+	r, _ := loadRole(tx, name)
+	return r != nil
+}
+
 // HasRoleID reports whether the storage of an AppRole method has a role with that ID.
 func HasRoleID(tx *engine.Tx, id string) bool {
 	_, found := tx.Find(roleIDKey(id))

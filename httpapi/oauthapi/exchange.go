@@ -30,6 +30,7 @@ type exchange struct {
 	serve Subrequest
 	form  *exchangeForm
 	terms request.Exchange
+	actor *token.Record // nil if there is none
 }
 
 // IsExchange reports whether a request asks for a token exchange.
@@ -39,6 +40,7 @@ func IsExchange(rq *request.Context) bool {
 
 // Exchange implements RFC 8693. It makes the request that the subject could make itself: a Grove token
 // creates a child, and a JWT logs in. An exchange therefore needs no right of its own, and grants none.
+// The exception is a consent: only the AppRole of its resource can exchange it, and needs no grant.
 func Exchange(rq *request.Context, serve Subrequest) (*wire.Response, error) {
 	id, secret, err := takeCredentials(rq)
 	if err := cmp.Or(checkRequest(rq), err); err != nil {
@@ -72,6 +74,7 @@ func (x *exchange) createChild() (*wire.Response, error) {
 	if x.form.mount != "" || x.form.role != "" {
 		return nil, apierror.BadRequest("mount and role select the login of a JWT, and subject_token is none")
 	}
+	x.terms.Resource = x.servedURI()
 	data := map[string]any{"ttl": exchangedTTL}
 	if len(x.form.audience) > 0 { // policies can constrain this field
 		var audience []any

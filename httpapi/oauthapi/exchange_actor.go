@@ -81,6 +81,7 @@ func (x *exchange) admitActor(in request.Input) (*request.Context, error) {
 	in.Path = actorRoute.Path
 	_, done, err := x.serve(actorRoute, in)
 	if c := &x.terms.Constraints; err == nil {
+		x.actor = &done.Caller
 		c.Actors = []string{actorName(done)}
 		c.Binding = cmp.Or(request.CurrentBinding(done, done.Caller.Constraints.Binding()), c.Binding)
 		x.terms.Clients = append(x.terms.Clients, done.Origins().Caller()...)

@@ -24,7 +24,7 @@ func (a *api) oauthRoutes() []request.Route {
 	}), linearizable(a.introspect)).AlsoLocally()
 	return []request.Route{
 		{
-			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient,
+			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient, WaivesGrant: servesAResource,
 			QueryFields: []string{"audience", "namespace"},
 			SingleFields: singleFields("token", "token_type_hint", "scope", "audience", "client_address",
 				"client_certificate", "verifies_cnf", "namespace"),
@@ -86,7 +86,8 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if claims == nil && home.ID == namespace.Root && looksLikeJWT(rq.Fields.Text("token")) {
+	mayBeJWT := claims == nil && home.ID == namespace.Root && !rq.Auth.WithoutGrant
+	if mayBeJWT && looksLikeJWT(rq.Fields.Text("token")) {
 		server.bearerID = bearerClient(rq)
 		if claims, err = a.verifyIdentityToken(rq, rq.Fields.Text("token"), server); err != nil && !apierror.IsRefusal(err) {
 			return nil, err
@@ -129,8 +130,14 @@ func (s *resourceServer) inspect(
 ) (t *request.InspectedToken, claims map[string]any, err error) {
 	subjects := subjectKind(rq)
 	rq.Inside(home, func() {
-		switch t, err = inspectField(rq); {
-		case err != nil || t == nil:
+		if t, err = inspectField(rq); t == nil {
+			return
+		}
+		served := servedURI(rq, &rq.Caller, &t.Record)
+		s.named = cmp.Or(s.named, served)
+		switch {
+		case rq.Auth.WithoutGrant && served == "":
+			t = nil
 		case t.InDoubt:
 			err = request.ErrInDoubt
 		case s.isActive(rq, t, address):

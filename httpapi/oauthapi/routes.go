@@ -34,7 +34,7 @@ type api struct{ cache idtoken.KeyCache }
 func Routes() []request.Route {
 	a := new(api)
 	return slices.Concat(a.oauthRoutes(), a.identityTokenRoutes(), a.discoveryRoutes(), configRoutes(), keyRoutes(),
-		roleRoutes())
+		roleRoutes(), resourceRoutes())
 }
 
 var validName = lazyregexp.New(`^\w([\w.-]*\w)?$`)

@@ -25,8 +25,10 @@ func subjectKind(rq *request.Context) string {
 }
 
 // subjectOf returns the "sub" of a token in an introspection, "" if it has none. kind is a subjectKind.
+// The subject of a consent is always the person, as in her ID tokens.
 func subjectOf(rq *request.Context, rec *token.Record, kind string) string {
-	if rec.Login.Entity != "" && kind == entitySubject {
+	namesEntity := kind == entitySubject || rec.Access().Kind != ""
+	if rec.Login.Entity != "" && namesEntity {
 		return rq.Node.EntityValues(rec).ID()
 	}
 	return string(rec.Accessor)

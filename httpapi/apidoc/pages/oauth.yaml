@@ -34,7 +34,8 @@ routes:
   - route: POST sys/grove/oauth2/token
     summary: Issues a token to a client (RFC 6749), or in exchange for another token (RFC 8693).
     description: An exchange needs no client credentials. A Grove token as its subject creates a child,
-      and needs `update` on `auth/token/create`. A JWT as its subject logs in.
+      and needs `update` on `auth/token/create`. A JWT as its subject logs in. The token of a consent needs
+      no such right, but the actor must be the AppRole of its [resource](consent.md).
     access: credentials
     body: form
     parameters:
@@ -72,7 +73,8 @@ routes:
   - route: POST sys/grove/oauth2/introspect
     summary: Tells whether a token or an identity token is valid, and describes it (RFC 7662).
     description: It works for the tokens of all clients, and consumes none of their uses. It does
-      not tell why a token is inactive.
+      not tell why a token is inactive. The AppRole of a [resource](consent.md) needs no policy, but
+      without one it finds only the consents to its resources active.
     access: client
     body: form
     parameters:
@@ -92,7 +94,9 @@ routes:
     plain:
       active: (boolean) Whether the token is valid. If it is not, the other fields are absent.
       sub: (string; optional) The accessor, which a batch token lacks. If the `subject` of
-        `identity/oidc/config` is `entity`, it is the ID of the token's entity if there is one.
+        `identity/oidc/config` is `entity`, it is the ID of the token's entity if there is one. For a
+        consent it is always that ID.
+      client_id: (string; optional) For a consent, the ID of the client that has obtained it.
       username: (string; optional) The display name that Grove vouches for.
       scope: (string; optional) The policies, percent-encoded and separated by spaces.
       meta: (map of string; optional) The metadata that Grove vouches for.

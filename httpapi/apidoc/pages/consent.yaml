@@ -1,0 +1,45 @@
+title: Resources for consent
+summary: Name the servers at which an application may act for a person, and the policies that she can grant.
+intro: |
+  A *resource* is a server, such as an MCP server, that accepts the tokens of consents. A client names
+  its URI as `resource` when it asks the OIDC provider for a code. The server itself publishes its
+  metadata (RFC 9728). A rule must spell out `sys/grove/oauth2/resources`, because no wildcard above
+  that path grants it.
+parameters:
+  name: (example notes) The name of the resource, with letters, digits and underscores, and dots or dashes between them.
+routes:
+  - route: POST sys/grove/oauth2/resources/{name}
+    summary: Creates or changes a resource.
+    description: Omitted parameters keep their values, and unknown ones are refused. A consent is refused
+      while the resource lacks its URI, its client or one of its policies.
+    parameters:
+      uri: (required) The address of the server, and the audience of its tokens. It needs `https`, except on a
+        loopback address. No two resources have the same one.
+      clients: The names of the clients in `identity/oidc/client` that may ask for a consent.
+      policies: (required) The policies that are offered as scopes. A person can grant only those that she
+        holds. `root` is refused.
+      approle: The name of the server's role at the `approle_mount` of `sys/grove/oauth2/config`. That role
+        needs no policy to introspect the consents to this resource, and it alone can exchange them for tokens
+        that call Grove.
+      ttl: (default 8h) The longest life of a consent. A consent also ends with the login.
+    status: 204
+    errors:
+      400: A client or the role does not exist, or another resource has the URI.
+    example: {uri: "https://notes.example.com/mcp", policies: [web]}
+
+  - route: GET sys/grove/oauth2/resources/{name}
+    summary: Reads a resource.
+    echo: true
+    errors:
+      404: No resource has this name.
+
+  - route: LIST sys/grove/oauth2/resources
+    summary: Lists the resources.
+    data:
+      keys: (list of string) The names.
+      key_info: (any) The parameters of each resource, by its name.
+
+  - route: DELETE sys/grove/oauth2/resources/{name}
+    summary: Deletes a resource.
+    description: Its consents are refused from then on, unless a resource of the same name offers them again.
+      Revoke the prefix `sys/grove/oauth2/consent/NAME` to end them for good.
