@@ -47,10 +47,28 @@ func (a *ACL) RuleOf(alone *ACL, path string, list bool) (DecidingRule, bool) {
 	if own.permission == nil {
 		return DecidingRule{}, false
 	}
-	if deciding := a.ruleFor(path, list); !own.partOf(&deciding) {
+	deciding := a.ruleFor(path, list)
+	if list && !own.partOf(&deciding) {
+		own = bound.overruledPart(path, &deciding)
+	}
+	if !own.partOf(&deciding) {
 		return DecidingRule{}, false
 	}
 	return DecidingRule{Pattern: bound.writtenPattern(&own), Capabilities: own.bits, Conditions: own.describeConditions()}, true
+}
+
+// overruledPart returns the match of a's own that is part of the deciding one for a list, although another
+// rule decides in a alone. A longer prefix of another policy can hide that other rule.
+func (a *ACL) overruledPart(folder string, deciding *match) (part match) {
+	for _, form := range [2]string{folder, strings.TrimSuffix(folder, "/")} {
+		a.wildcardMatches(form, a.appendTemplateMatches(nil, form), func(m match) bool {
+			if m.partOf(deciding) {
+				part = m
+			}
+			return part.permission == nil
+		})
+	}
+	return part
 }
 
 // writtenPattern returns the pattern of a match, with the selectors if it comes from a template.

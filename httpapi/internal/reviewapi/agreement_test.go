@@ -273,7 +273,7 @@ func (g *generator) compare(n tenant, path, home string, allowed map[string][]st
 				key = strings.Replace(key, " ", " "+afterApproval, 1)
 			}
 			if got[key] != nil || len(h.Grants) == 0 {
-				n.Errorf("seed %d: %s is listed twice, or without a grant", g.seed, key)
+				n.Errorf("seed %d: %s is listed twice, or without a grant: %+v", g.seed, key, h)
 			}
 			if sendsRequests := h.Kind != wire.HolderGroup && h.Kind != wire.HolderOffer; sendsRequests && h.Name != "root" {
 				got[key] = slices.Sorted(slices.Values(h.Capabilities))

@@ -44,6 +44,14 @@ func TestRowsNameThePolicyAndTheGroup(t *testing.T) {
 	n.Get(root, "sys/grove/policy-holders/dba").Is("data.roles.names", []any{"auth/token/roles/ops", "auth/userpass/user/amy"})
 }
 
+func TestListNamesItsRuleWhenAnotherPolicyHidesAPrefix(t *testing.T) {
+	n := newRoot(t)
+	n.policy("lister", rule("kv/*", "list"), rule("+/a/*", "list"))
+	n.policy("reader", rule("kv/a*", "read"))
+	n.token("a", obj{"policies": []string{"lister", "reader"}})
+	n.wantRows(root, "path=kv/a/b&capability=list", "token token-a now list lister:::+/a/*")
+}
+
 func TestRulesAppearOnlyToReadersOfTheirPolicy(t *testing.T) {
 	n := newRoot(t)
 	n.policy("open", `path "kv/*" { capabilities = ["update"] required_parameters = ["ticket"] }`)
