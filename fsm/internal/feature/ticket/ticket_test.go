@@ -443,6 +443,7 @@ func TestApprovalYieldsOneTokenWithEveryWayBack(t *testing.T) {
 			return func() { o.Rewind(rw) }
 		},
 		"promotion": func(o *office) func() {
+			o.MustApply(&site.PutArchive{Config: fsmtest.FolderArchive})
 			past := o.Clone()
 			return func() {
 				site.MergePromoted(past, o.M, site.Succession{})

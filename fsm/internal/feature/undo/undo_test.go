@@ -153,7 +153,7 @@ func TestOffersReturnWithTheirNamespace(t *testing.T) {
 	for s.M.ReclaimPending() {
 		s.Propose(&core.Tick{})
 	}
-	s.wantUndo("mistake", "1 namespace returned")
+	s.wantUndo("mistake", "1 namespace returned", "1 batch_tokens outside")
 	if got, _ := ticket.OffersOf(s.M).Get(team.Key("prod")); got.Version() != fsmtest.ProdOffer.Version() {
 		t.Errorf("got the offer %+v, want %+v", got, fsmtest.ProdOffer)
 	}
