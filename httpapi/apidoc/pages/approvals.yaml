@@ -136,7 +136,7 @@ objects:
       denial: (access_party; optional) The person who has denied or withdrawn the request.
       risks: (list of string) The `risks` of the offer. It is empty for the requester.
       can_approve: (boolean) Whether the caller can add an approval.
-      can_collect: (boolean) Whether the request is approved, and the caller is the login that asked.
+      can_collect: (boolean) Whether the caller is the login that asked, which alone collects the token after the approval.
   - name: access_party
     summary: A person who has asked, approved or denied.
     fields:

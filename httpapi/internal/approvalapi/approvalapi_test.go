@@ -156,6 +156,8 @@ func TestApprovedRequestYieldsOneToken(t *testing.T) {
 			s.approve(stranger, id).Want(403)
 			s.read(ben, id).Want(200).Is("data.reason", "order 4711").Is("data.requester.entity_name", "amy").
 				Is("data.state", "pending").Is("data.can_approve", true).Is("data.risks", s.call("GET", root, offerPath, nil).At("data.risks"))
+			s.read(amy, id).Is("data.can_collect", true) // a command decides by this whether it waits
+			s.read(s.login("amy").token, id).Is("data.can_collect", false)
 			s.collect(amy, id).Refused(400, "has 0 of 1 approvals")
 
 			s.approve(ben, id).Want(200).Is("data.state", "approved")

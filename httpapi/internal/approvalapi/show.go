@@ -22,13 +22,13 @@ func (r *openRequest) show(rq *request.Context, approvals []fsm.Approval) wire.A
 		Requester:    showParty(rq, &r.Requester, r.Created),
 		CreationTime: rq.Clock().Time(r.Created), ExpireTime: rq.Clock().Time(r.Deadline),
 		ApprovalsRequired: r.Required, Approvals: []wire.AccessParty{}, Risks: []string{},
+		CanCollect: rq.Caller.Hash == r.Requester.Login.Hash,
 	}
 	for i := range approvals {
 		shown.Approvals = append(shown.Approvals, showParty(rq, &approvals[i].Party, approvals[i].At))
 	}
 	if len(approvals) >= r.Required {
 		shown.State = wire.RequestApproved
-		shown.CanCollect = rq.Caller.Hash == r.Requester.Login.Hash
 	}
 	return shown
 }
