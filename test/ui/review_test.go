@@ -54,7 +54,8 @@ func TestReviewNeedsItsPermissionAndSaysWhenItContinues(t *testing.T) {
 		path "sys/grove/tokens" { capabilities = ["read", "sudo"] }`))
 	viewer.get("/ui/secrets?path=secret/prod/db's").want(200).wantNo(`id="readers"`)
 	viewer.get("/ui/secrets/readers?path=secret/data/prod/db").want(403, "sys/grove/access/holders").wantNo("dave")
-	viewer.get("/ui/policies/holders?name=dba").want(403, "sys/grove/access/holders", "It omits").wantNo("dave")
+	viewer.get("/ui/policies").want(200, "dba").wantNo("/ui/policies/holders")
+	viewer.get("/ui/policies/holders?name=dba").want(403, "sys/grove/access/holders").wantNo("dave")
 
 	const tokens = 210
 	for range tokens {

@@ -123,12 +123,12 @@ func showList(c *page.Context) error {
 	if err != nil {
 		return err
 	}
-	listing, can := catalog.NewListing(c, names), c.CanEach(needTester, needTokens, needReview)
+	listing, can := catalog.NewListing(c, names), c.CanEach(needTester, needReview)
 	return c.Render(page.View{Template: "list", Title: "Policies", Found: listing.Matches > 0, Data: struct {
 		Listing                       catalog.Listing
 		Inactive                      map[string]bool
 		CanCreate, CanTest, CanReview bool
-	}{listing, inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1] || can[2]}})
+	}{listing, inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1]}})
 }
 
 // deletion is the data of delete.html.

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"embed"
 	"maps"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -70,9 +69,6 @@ type review struct {
 	wire.AccessHolders
 	Namespace         string
 	FirstURL, NextURL string // "" on the first page, and on the last
-	// Refused is why the user gets no review of a policy, and TokensURL leads to the search that may remain.
-	Refused   error
-	TokensURL string
 }
 
 // read follows the cursor of the address until the page is full.
@@ -121,13 +117,11 @@ func showReaders(c *page.Context) error {
 
 func showHolders(c *page.Context) error {
 	r, name := new(review), c.Query("name")
-	if err := r.read(c, page.Parameters("policy", name)); page.Status(err) == http.StatusForbidden {
-		r.Refused, r.TokensURL = err, page.URL("/ui/tokens", "filter", strconv.Quote(name)+" in policies")
-	} else if err != nil {
+	if err := r.read(c, page.Parameters("policy", name)); err != nil {
 		return err
 	}
 	return c.Render(page.View{
-		Template: "holders", Title: "Holders of " + name, Data: r, Status: page.Status(r.Refused),
+		Template: "holders", Title: "Holders of " + name, Data: r,
 		Crumbs: []page.Crumb{
 			{Label: "Policies", URL: "/ui/policies"}, {Label: name, URL: page.URL("/ui/policies/edit", "name", name)},
 		},
