@@ -38,7 +38,7 @@ func TestUnservedPathsDoNotLookEmpty(t *testing.T) {
 	s.RaiseClusterVersion()
 	s.Post(rootID, "sys/auth/ci", obj{"type": "jwt"}).Want(204)
 	s.Post(rootID, "sys/auth/apps", obj{"type": "approle"}).Want(204)
-	for _, path := range []string{"sys/plugins/runtimes/catalog", "sys/internal/inspect", "identity/oidc/client", "auth/ci/cel/role"} {
+	for _, path := range []string{"sys/plugins/runtimes/catalog", "sys/internal/inspect", "auth/ci/cel/role"} {
 		s.Get(rootID, path).Refused(405, "Grove does not serve")
 		s.List(rootID, path).Refused(405, "Grove does not serve")
 		s.Post(rootID, path, nil).Refused(404, "Grove does not serve")

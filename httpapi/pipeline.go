@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/sysapi"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -107,6 +108,8 @@ func (p *pipeline) serve() (*wire.Response, error) {
 // enter leads a decoded request through the entrance of its route.
 func (p *pipeline) enter() (*wire.Response, error) {
 	switch rt := p.route; {
+	case oauthapi.ServesApplications(rt):
+		return p.serveOpen(applicationEntrance)
 	case rt != nil && rt.Entrance.IsOpen():
 		return p.serveOpen(openEntrances[rt.Entrance])
 	case rt.Enters(request.ByOAuthClient):

@@ -17,7 +17,7 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 	}
 	rq.Gatekeeper().CountRefusal()
 	writeHeaders(w, rq)
-	if p.route.Enters(request.ByOAuthClient) {
+	if p.route.Enters(request.ByOAuthClient) || oauthapi.ServesApplications(p.route) {
 		w.Header().Set("Pragma", "no-cache") // RFC 6749, 5.1
 	}
 	if err == nil {
@@ -41,7 +41,7 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 		rq.Node.Log.Error("request failed", "path", recordedPath(rq), "error", err)
 	}
 	p.router.shedConnection(w, e)
-	if p.route.Enters(request.ByOAuthClient) {
+	if oauthapi.WritesError(p.route, err) {
 		return oauthapi.WriteError(w, rq, err)
 	}
 	p.router.writeError(w, rq.Names().ShownError(e))

@@ -205,9 +205,6 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 		} else {
 			ro.static[path] = staticRoute{h, rt.Entrance.IsOpen(), rt.Has(request.Streamed), rt}
 		}
-		if strings.HasPrefix(rt.Path, request.WellKnown) {
-			ro.static["/"+rt.Path] = ro.static[path]
-		}
 	}
 	ro.static["/v1/"+combinedapi.Path] = staticRoute{handler: ro.combinedHandler(metrics), unauthenticated: true}
 	ro.mounted = ro.routeHandler(nil, metrics)
@@ -265,6 +262,9 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = inside
 	if helpapi.Requested(r) {
 		r = helpapi.Redirect(r)
+	}
+	if strings.HasPrefix(r.URL.Path, "/"+request.WellKnown) && ro.routeOf(r.URL.Path[1:]) != nil {
+		r.URL.Path = "/v1" + r.URL.Path
 	}
 	// Lists are routed with a trailing slash. Unauthenticated routes have no lists.
 	next := ro.static[r.URL.Path]

@@ -36,6 +36,11 @@ var openEntrances = map[request.Entrance]openEntrance{
 	request.Status:          {unaudited: true},
 }
 
+// applicationEntrance is for the applications of the OpenID Connect provider. It has no rate for an
+// address, because an application redeems the codes of all its users from one.
+var applicationEntrance = openEntrance{slots: publicPathSlots, barrier: true}
+
+func publicPathSlots(l *limits) *limit.Concurrency { return l.publicPathSlots }
 func requestSlots(l *limits) *limit.Concurrency    { return l.requestSlots }
 func loginSlots(l *limits) *limit.Concurrency      { return l.loginSlots }
 func quickLoginSlots(l *limits) *limit.Concurrency { return l.quickLoginSlots }

@@ -90,6 +90,16 @@ func (s KeySet) updated(settings setting.Table) (next KeySet, err error) {
 	return next, nil
 }
 
+// Only returns the keys that satisfy keep, for Published.
+func (s KeySet) Only(keep func(name string) bool) KeySet {
+	kept := maps.Clone(s.ByName)
+	maps.DeleteFunc(kept, func(name string, _ *Key) bool { return !keep(name) })
+	if len(kept) == len(s.ByName) {
+		return s
+	}
+	return KeySet{ByName: kept}
+}
+
 // Published returns the JSON of the public keys that are valid at now. The caller must not change it.
 func (s KeySet) Published(now token.Instant) ([]byte, error) {
 	cached := cmp.Or(s.published, new(publishedKeys))

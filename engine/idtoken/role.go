@@ -57,22 +57,32 @@ func (r *Role) Validate(k *Key) error {
 	case r.TTL > k.VerificationTTL:
 		return engine.Invalid("a role's token ttl cannot be longer than the verification_ttl of the key it references")
 	}
-	// Each parameter is replaced by [""], which does not parse inside a string, as a key, or as the
-	// whole template. The fields of a token therefore cannot change the structure of the claims.
-	claims, err := parseClaims(placeholder.ReplaceAllLiteralString(r.Template, `[""]`))
+	return r.validateTemplate(reservedClaims)
+}
+
+// validateTemplate checks the syntax and the parameters of the template, and that it sets no reserved claim.
+func (r *Role) validateTemplate(reserved []string) error {
+	names, err := claimNames(r.Template)
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(claims)) {
+	for _, name := range names {
 		// Some JSON decoders ignore case.
-		if slices.ContainsFunc(reservedClaims,
-			func(reserved string) bool { return strings.EqualFold(name, reserved) }) {
+		if slices.ContainsFunc(reserved, func(other string) bool { return strings.EqualFold(name, other) }) {
 			return engine.Invalid("top level key %q not allowed. Restricted keys: %s",
-				name, strings.Join(reservedClaims, ", "))
+				name, strings.Join(reserved, ", "))
 		}
 	}
-	_, err = r.Claims(&token.Record{}, "", 0, 0)
+	_, err = r.render(&token.Record{}, noEntity{}, time.Time{})
 	return err
+}
+
+// claimNames returns the sorted names of the claims that a template sets.
+func claimNames(template string) ([]string, error) {
+	// Each parameter is replaced by [""], which does not parse inside a string, as a key, or as the
+	// whole template. The fields of a token therefore cannot change the structure of the claims.
+	claims, err := parseClaims(placeholder.ReplaceAllLiteralString(template, `[""]`))
+	return slices.Sorted(maps.Keys(claims)), err
 }
 
 // Claims returns the claims of an identity token for a token without an entity.
@@ -84,24 +94,10 @@ func (r *Role) Claims(rec *token.Record, issuer string, now, expiry token.Instan
 func (r *Role) ClaimsWithEntity(
 	calendar token.Calendar, rec *token.Record, e Entity, issuer string, now, expiry token.Instant,
 ) (map[string]any, error) {
-	var failure error
-	size := 0
-	text := placeholder.ReplaceAllStringFunc(r.Template, func(p string) string {
-		if failure != nil {
-			return ""
-		}
-		value, err := r.parameter(strings.Trim(p, "{} "), rec, e, calendar.Time(now))
-		encoded, _ := json.Marshal(value) // strings and numbers cannot fail
-		if failure, size = err, size+len(encoded); size > maxClaimBytes {
-			failure = engine.Invalid("the template inserts more than %d bytes: "+
-				"select fewer fields of the token and its entity", maxClaimBytes)
-		}
-		return string(encoded)
-	})
-	if failure != nil {
-		return nil, failure
+	custom, err := r.render(rec, e, calendar.Time(now))
+	if err != nil {
+		return nil, err
 	}
-	custom, err := parseClaims(text)
 	claims := map[string]any{
 		"iss": issuer, "sub": rec.Accessor, "aud": r.ClientID, "namespace": "root",
 		"iat": calendar.Time(now).Unix(), "exp": calendar.Time(expiry).Unix(),
@@ -113,7 +109,29 @@ func (r *Role) ClaimsWithEntity(
 	delete(claims, OriginClaim)
 	delete(claims, BatchClaim)
 	delete(claims, TrailClaim)
-	return claims, err
+	return claims, nil
+}
+
+// render returns the claims of the template.
+func (r *Role) render(rec *token.Record, e Entity, now time.Time) (map[string]json.RawMessage, error) {
+	var failure error
+	size := 0
+	text := placeholder.ReplaceAllStringFunc(r.Template, func(p string) string {
+		if failure != nil {
+			return ""
+		}
+		value, err := r.parameter(strings.Trim(p, "{} "), rec, e, now)
+		encoded, _ := json.Marshal(value) // strings and numbers cannot fail
+		if failure, size = err, size+len(encoded); size > maxClaimBytes {
+			failure = engine.Invalid("the template inserts more than %d bytes: "+
+				"select fewer fields of the token and its entity", maxClaimBytes)
+		}
+		return string(encoded)
+	})
+	if failure != nil {
+		return nil, failure
+	}
+	return parseClaims(text)
 }
 
 func parseClaims(text string) (claims map[string]json.RawMessage, err error) {

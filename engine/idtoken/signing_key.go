@@ -1,6 +1,7 @@
 // Package idtoken signs and verifies identity tokens: short-lived JWTs that stand for a token.
+// It also defines the settings of the OpenID Connect provider, whose ID tokens have the same keys.
 //
-// Contract: keys and roles are settings in JSON, whose field names are on disk. Private keys are
+// Contract: all settings are JSON, whose field names are on disk. Private keys and client secrets are
 // sealed. A key pair is published one rotation before it signs, so cached key sets stay valid.
 package idtoken
 
@@ -11,9 +12,10 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/sha512"
 	"crypto/x509"
-	"encoding/json"
-	"fmt"
+	"encoding/base64"
 	"slices"
 	"time"
 
@@ -22,14 +24,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
-)
-
-// Prefixes of the settings.
-const (
-	KeyPrefix  = setting.SigningKeyPrefix
-	RolePrefix = "oidc/role/"
 )
 
 // maxVerificationPeriods is Vault's limit for verification_ttl, in rotation periods.
@@ -46,6 +41,8 @@ type Key struct {
 	RotationPeriod   time.Duration `json:"rotation_period"`
 	VerificationTTL  time.Duration `json:"verification_ttl"`
 	AllowedClientIDs []string      `json:"allowed_client_ids"`
+	// ClientsOnly marks a default key that a client of the provider has created. No role may use it yet.
+	ClientsOnly bool `json:"clients_only,omitempty"`
 
 	Rotated token.Instant `json:"rotated"`
 	Current keyPair       `json:"current"`
@@ -63,16 +60,6 @@ type keyPair struct {
 func (p *keyPair) expired(now token.Instant) bool { return p.Deadline != 0 && p.Deadline <= now }
 
 func (p *keyPair) sealContext() []byte { return []byte("identity token key " + p.Public.KeyID) }
-
-// Load decodes a setting. It returns nil if there is none.
-func Load[T any](settings setting.Table, key string) (v *T, err error) {
-	if value, _ := settings.Get(key); value != nil {
-		if err := json.Unmarshal(value, &v); err != nil {
-			return nil, fmt.Errorf("decoding %s: %w", key, err)
-		}
-	}
-	return v, nil
-}
 
 // Validate checks the configurable fields.
 func (k *Key) Validate() error {
@@ -104,9 +91,11 @@ func (k *Key) pairs() []*keyPair {
 	return all
 }
 
-// Allows reports whether the key signs for a role with that client ID.
-func (k *Key) Allows(clientID string) bool {
-	return slices.Contains(k.AllowedClientIDs, "*") || slices.Contains(k.AllowedClientIDs, clientID)
+// Allows reports whether the key signs for a role or a client with that client ID.
+func (k *Key) Allows(clientID string) bool { return allowsClient(k.AllowedClientIDs, clientID) }
+
+func allowsClient(allowed []string, clientID string) bool {
+	return slices.Contains(allowed, "*") || slices.Contains(allowed, clientID)
 }
 
 // WithdrawAll discards all key pairs. Rotate must follow.
@@ -178,4 +167,18 @@ func (k *Key) Sign(sealer engine.Sealer, claims map[string]any) (string, error) 
 		return "", err
 	}
 	return jwt.Signed(signer).Claims(claims).Serialize()
+}
+
+// HashClaim returns the value of the claim at_hash or c_hash for text: the left half of its hash, by the
+// hash function of the signature (OpenID Connect Core, 3.1.3.6).
+func (k *Key) HashClaim(text string) string {
+	h := sha512.New()
+	switch jose.SignatureAlgorithm(k.Algorithm) {
+	case jose.RS256, jose.ES256:
+		h = sha256.New()
+	case jose.RS384, jose.ES384:
+		h = sha512.New384()
+	}
+	h.Write([]byte(text))
+	return base64.RawURLEncoding.EncodeToString(h.Sum(nil)[:h.Size()/2])
 }

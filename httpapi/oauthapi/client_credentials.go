@@ -103,13 +103,19 @@ func limitAudience(rq *request.Context) error {
 	return nil
 }
 
-// takeCredentials returns the client credentials (RFC 6749, 2.3.1), and removes them from the body.
-// Some libraries send them both ways, which is accepted if they are equal.
+// takeCredentials returns the client credentials, and removes them from the body.
 func takeCredentials(rq *request.Context) (id, secret string, err error) {
+	id, secret, err = readCredentials(rq)
+	delete(rq.Input.Data, "client_id")
+	delete(rq.Input.Data, "client_secret")
+	return id, secret, err
+}
+
+// readCredentials returns the client credentials (RFC 6749, 2.3.1). Some libraries send them both ways,
+// which is accepted if they are equal.
+func readCredentials(rq *request.Context) (id, secret string, err error) {
 	form := engine.Values(rq.Input.Data)
 	formID, formSecret := form.Text("client_id"), form.Text("client_secret")
-	delete(form, "client_id")
-	delete(form, "client_secret")
 	if len(rq.Input.HTTP.Header["Authorization"]) > 1 {
 		return "", "", errTwoMethods
 	}

@@ -69,11 +69,8 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 	engine.Set(rq.Fields, "issuer", &c.Issuer)
 	engine.Set(rq.Fields, "subject", &c.Subject)
 	if rq.Fields.Text("issuer") != "" {
-		u, err := url.Parse(c.Issuer)
-		if err != nil || len(c.Issuer) > maxIssuer || u.Hostname() == "" ||
-			c.Issuer != "https://"+u.Host && c.Issuer != "http://"+u.Host {
-			return nil, apierror.BadRequest("invalid issuer, which must include only a scheme, host, " +
-				"and optional port (e.g. https://example.com:8200)")
+		if err := checkIssuer(c.Issuer); err != nil {
+			return nil, err
 		}
 		rq.Warn("verifiers must expect the issuer %s", c.Issuer+issuerPath)
 	}
@@ -86,6 +83,17 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 		return nil, entitySubjectFeature.Refusal()
 	}
 	return nil, save(rq, settings, issuerSetting, c)
+}
+
+// checkIssuer refuses an address that has more than a scheme, a host and a port.
+func checkIssuer(address string) error {
+	u, err := url.Parse(address)
+	if err != nil || len(address) > maxIssuer || u.Hostname() == "" ||
+		(address != "https://"+u.Host && address != "http://"+u.Host) {
+		return apierror.BadRequest("invalid issuer, which must include only a scheme, host, " +
+			"and optional port (e.g. https://example.com:8200)")
+	}
+	return nil
 }
 
 // baseURL returns the configured issuer, or else the API address of the member with the lowest ID.

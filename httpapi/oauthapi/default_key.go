@@ -12,28 +12,48 @@ import (
 )
 
 // defaultKey is the name of the key that Vault has from its start, and that signs for every role.
-// Grove creates it for the first role that names it.
+// Grove stores it for the first role or client that names it.
 const defaultKey = "default"
 
-// createDefaultKey creates the default key for a new role, and returns apierror.ErrStale to start the
+// loadKey returns a key, or nil. A default key that is not stored yet has its settings, but no key pair.
+func loadKey(settings setting.Table, name string) (*idtoken.Key, error) {
+	k, err := idtoken.Load[idtoken.Key](settings, idtoken.KeyPrefix+name)
+	if k == nil && err == nil && name == defaultKey {
+		k = newKey()
+		k.AllowedClientIDs = []string{"*"}
+		k.ClientsOnly = true
+	}
+	return k, err
+}
+
+// openDefaultKey makes the default key available to roles, and returns apierror.ErrStale to start the
 // request over. The caller must be allowed to create that key: verifiers trust all published keys, so
 // a key for every client ID would let the writer of a role choose any audience.
-func createDefaultKey(rq *request.Context, settings setting.Table, r *idtoken.Role) error {
-	const key = idtoken.KeyPrefix + defaultKey
-	creation := acl.Request{Op: acl.Create, Path: "identity/" + key, Data: map[string]any{"allowed_client_ids": "*"}}
-	k := newKey()
-	k.AllowedClientIDs = []string{"*"}
-	switch {
-	case !rq.State.BarrierPassed: // the command below has no caller that Apply could check
-		return apierror.ErrStale
-	case !rq.Scope().TokenACL(&rq.Caller, 0).Allowed(creation).Allowed:
-		return apierror.BadRequest("cannot find key %q, and this token may not create %s", defaultKey, creation.Path)
+func openDefaultKey(rq *request.Context, settings setting.Table, k *idtoken.Key, r *idtoken.Role) error {
+	creation := acl.Request{
+		Op: acl.Create, Path: "identity/" + idtoken.KeyPrefix + defaultKey, Data: map[string]any{"allowed_client_ids": "*"},
+	}
+	if !rq.Scope().TokenACL(&rq.Caller, 0).Allowed(creation).Allowed {
+		return apierror.BadRequest("cannot find key %q for roles, and this token may not create %s",
+			defaultKey, creation.Path)
 	}
 	if err := r.Validate(k); err != nil {
 		return err
 	}
-	if err := rotate(rq, k, k.VerificationTTL); err != nil {
-		return err
+	k.ClientsOnly = false
+	return storeDefaultKey(rq, settings, k)
+}
+
+// storeDefaultKey stores k with its key pairs, and returns apierror.ErrStale to start the request over.
+func storeDefaultKey(rq *request.Context, settings setting.Table, k *idtoken.Key) error {
+	const key = idtoken.KeyPrefix + defaultKey
+	if !rq.State.BarrierPassed { // the command below has no caller that Apply could check
+		return apierror.ErrStale
+	}
+	if !idtoken.Exists(settings, key) {
+		if err := rotate(rq, k, k.VerificationTTL); err != nil {
+			return err
+		}
 	}
 	value, err := json.Marshal(k)
 	if err != nil {

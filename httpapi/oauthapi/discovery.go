@@ -40,13 +40,17 @@ func publicDocument(pattern string, document request.Handler) request.Route {
 	return request.Route{Path: pattern, Entrance: request.Public, Ops: request.Ops{acl.Read: request.Read(read)}}
 }
 
-// publishedKeys may be cached until the next rotation at most. An empty set is never cached, so
-// that the first key is found at once.
 func (a *api) publishedKeys(rq *request.Context) (*wire.Response, error) {
 	keys, err := a.cache.Keys(rq.Scope().Settings())
 	if err != nil {
 		return nil, err
 	}
+	return publish(rq, keys)
+}
+
+// publish returns public keys, which may be cached until the next rotation at most. An empty set is
+// never cached, so that the first key is found at once.
+func publish(rq *request.Context, keys idtoken.KeySet) (*wire.Response, error) {
 	body, err := keys.Published(rq.State.Now)
 	rs := &wire.Response{RenderedBody: body}
 	if len(keys.ByName) > 0 {

@@ -2,6 +2,8 @@ package oauthapi
 
 import (
 	"errors"
+	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -22,6 +24,11 @@ func (e *oauthError) Unwrap() error { return e.cause }
 
 func newError(status int, code, text string) error {
 	return &oauthError{code, apierror.New(status, text)}
+}
+
+// badRequest returns an error with the status 400 and an error code of OAuth2.
+func badRequest(code, format string, args ...any) error {
+	return newError(http.StatusBadRequest, code, fmt.Sprintf(format, args...))
 }
 
 func invalidClient(text string) error {
@@ -45,6 +52,12 @@ func isFinalRefusal(err error) bool {
 	return apierror.IsRefusal(err) && apierror.From(err).Status != http.StatusTooManyRequests
 }
 
+// WritesError reports whether WriteError must send an error of a request to rt, which may be nil.
+func WritesError(rt *request.Route, err error) bool {
+	_, hasCode := errors.AsType[*oauthError](err)
+	return hasCode || rt.Enters(request.ByOAuthClient) || ServesApplications(rt)
+}
+
 // WriteError sends an error in the format of RFC 6749, 5.2, and returns its status.
 func WriteError(w http.ResponseWriter, rq *request.Context, err error) int {
 	status, code := classify(rq, err)
@@ -55,15 +68,19 @@ func WriteError(w http.ResponseWriter, rq *request.Context, err error) int {
 		h.Set("WWW-Authenticate", `Basic realm="grove"`)
 	case status == http.StatusUnauthorized:
 		h.Set("WWW-Authenticate", `Bearer realm="grove", error="`+code+`"`)
+	case status == http.StatusMethodNotAllowed && strings.HasSuffix(rq.Path, userInfoSuffix):
+		h.Set("Allow", "GET, POST")
 	case status == http.StatusMethodNotAllowed:
 		h.Set("Allow", http.MethodPost)
 	case code == "temporarily_unavailable" && h.Get("Retry-After") == "":
 		h.Set("Retry-After", apierror.DefaultRetryAfter)
 	}
 	apierror.From(err).SetRetryAfter(w.Header())
-	rq.Responder().Write(w, &wire.Response{
-		Status: status, PlainBody: map[string]string{"error": code, "error_description": describeError(err)},
-	})
+	body := map[string]string{"error": code, "error_description": describeError(err)}
+	if e, ok := errors.AsType[*authorizationError](err); ok {
+		maps.Copy(body, e.parameters)
+	}
+	rq.Responder().Write(w, &wire.Response{Status: status, PlainBody: body})
 	return status
 }
 

@@ -78,7 +78,7 @@ func (a *api) roleAndKey(rq *request.Context) (*idtoken.Role, *idtoken.Key, erro
 		return nil, nil, cmp.Or(err, apierror.BadRequest("role %q not found", name))
 	}
 	keys, err := a.cache.Keys(settings)
-	if key := keys.ByName[role.Key]; key != nil && key.Allows(role.ClientID) {
+	if key := keys.ByName[role.Key]; key != nil && !key.ClientsOnly && key.Allows(role.ClientID) {
 		return role, key, nil
 	}
 	return nil, nil, cmp.Or(err,

@@ -63,26 +63,32 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	engine.Set(rq.Fields, "ttl", &r.TTL)
 	engine.Set(rq.Fields, "template", &r.Template)
 	r.ClientID = cmp.Or(rq.Fields.Text("client_id"), r.ClientID)
-	if decoded, err := base64.StdEncoding.DecodeString(r.Template); err == nil {
-		r.Template = string(decoded)
-	}
+	r.Template = decodeTemplate(r.Template)
 	if err := chooseSelectors(rq, r); err != nil {
 		return nil, err
 	}
 	if r.Key == "" {
 		return nil, apierror.BadRequest("the key parameter is required")
 	}
-	k, err := idtoken.Load[idtoken.Key](settings, idtoken.KeyPrefix+r.Key)
-	if k == nil && err == nil && r.Key == defaultKey {
-		return nil, createDefaultKey(rq, settings, r)
-	}
+	k, err := loadKey(settings, r.Key)
 	if k == nil {
 		return nil, cmp.Or(err, apierror.BadRequest("cannot find key %q", r.Key))
+	}
+	if k.ClientsOnly {
+		return nil, openDefaultKey(rq, settings, k, r)
 	}
 	if err := r.Validate(k); err != nil {
 		return nil, err
 	}
 	return nil, save(rq, settings, idtoken.RolePrefix+rq.Fields.Text("name"), r, idtoken.KeyPrefix+r.Key)
+}
+
+// decodeTemplate returns the JSON of a template, which clients may send in base64.
+func decodeTemplate(template string) string {
+	if decoded, err := base64.StdEncoding.DecodeString(template); err == nil {
+		return string(decoded)
+	}
+	return template
 }
 
 // chooseSelectors fixes the meaning of the selectors in a template that is being written. It

@@ -194,7 +194,7 @@ func TestDefaultKey(t *testing.T) {
 	writer := s.TokenWithPolicy(`path "identity/oidc/role/*" { capabilities = ["create", "update"] }`)
 	s.Post(writer, role, obj{"key": "default"}).Refused(400, "may not create")
 	s.Post(rootID, role, obj{"key": "default", "ttl": "25h"}).Want(400)
-	s.Get(rootID, key).Want(404)
+	s.List(rootID, "identity/oidc/key").Is("data.keys", []string{"k"})
 
 	s.Post(rootID, role, obj{"key": "default"}).Want(204)
 	s.Get(rootID, key).Is("data.allowed_client_ids", []string{"*"}).Is("data.algorithm", "RS256")

@@ -1,5 +1,5 @@
 // Package oauthapi lets other systems check tokens through standard protocols: the OAuth2 endpoints
-// below sys/grove/oauth2, and Vault's identity tokens below identity/oidc.
+// below sys/grove/oauth2, and Vault's identity tokens and OpenID Connect provider below identity/oidc.
 //
 // Contract: every check is linearizable, unless a listener with stale_reads finds the token active. URLs
 // in responses come from the replicated state, never from the request, so they are equal on all nodes.
@@ -28,29 +28,35 @@ const (
 )
 
 // api holds the state that the handlers share.
-type api struct{ cache idtoken.KeyCache }
+type api struct {
+	cache   idtoken.KeyCache
+	clients idtoken.ClientCache
+}
 
 // Routes returns the routes of this package.
 func Routes() []request.Route {
 	a := new(api)
-	return slices.Concat(a.oauthRoutes(), a.identityTokenRoutes(), a.discoveryRoutes(), configRoutes(), keyRoutes(),
-		roleRoutes(), resourceRoutes())
+	return slices.Concat(a.oauthRoutes(), a.identityTokenRoutes(), a.discoveryRoutes(), configRoutes(), a.keyRoutes(),
+		roleRoutes(), a.providerRoutes(), resourceRoutes())
 }
 
 var validName = lazyregexp.New(`^\w([\w.-]*\w)?$`)
 
 // collection returns the routes of the settings below prefix, which is also their path below
-// identity/.
+// identity/. Their list has only names, unless ops has that operation.
 func collection(prefix string, ops request.Ops) []request.Route {
-	list := func(rq *request.Context) (*wire.Response, error) {
-		return wire.List(rq.Scope().Settings().Names(prefix), "identity")
+	list, hasList := ops[acl.List]
+	delete(ops, acl.List)
+	if !hasList {
+		list = request.Read(func(rq *request.Context) (*wire.Response, error) {
+			return wire.List(idtoken.Names(rq.Scope().Settings(), prefix), "identity")
+		})
 	}
 	exists := func(rq *request.Context, v fsm.ScopeView) bool {
-		value, _ := v.Settings().Get(prefix + path.Base(rq.Path))
-		return value != nil
+		return idtoken.Exists(v.Settings(), prefix+path.Base(rq.Path))
 	}
 	return []request.Route{
-		{Path: "identity/" + prefix, Ops: request.Ops{acl.List: request.Read(list)}},
+		{Path: "identity/" + prefix, Ops: request.Ops{acl.List: list}},
 		{Path: "identity/" + prefix + "{name}", Exists: exists, Ops: ops},
 	}
 }

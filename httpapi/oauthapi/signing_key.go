@@ -12,7 +12,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-func keyRoutes() []request.Route {
+func (a *api) keyRoutes() []request.Route {
 	shared := engine.Fields{"verification_ttl": engine.Seconds}
 	rotation := shared.With(engine.Fields{"withdraw_all": engine.Boolean})
 	fields := shared.With(engine.Fields{
@@ -20,8 +20,8 @@ func keyRoutes() []request.Route {
 	})
 	return append(
 		collection(idtoken.KeyPrefix, request.Ops{
-			acl.Read: request.Read(readKey), acl.Update: request.Write(fields, writeKey),
-			acl.Delete: request.Write(nil, deleteKey),
+			acl.Read: request.Read(readKey), acl.Update: request.Write(fields, a.writeKey),
+			acl.Delete: request.Write(nil, a.deleteKey),
 		}),
 		request.Route{
 			Path: identityPath + "key/{name}/rotate", Ops: request.Ops{acl.Update: request.Write(rotation, rotateKey)},
@@ -30,7 +30,7 @@ func keyRoutes() []request.Route {
 }
 
 func readKey(rq *request.Context) (*wire.Response, error) {
-	k, err := idtoken.Load[idtoken.Key](rq.Scope().Settings(), idtoken.KeyPrefix+rq.Fields.Text("name"))
+	k, err := loadKey(rq.Scope().Settings(), rq.Fields.Text("name"))
 	if k == nil {
 		return nil, cmp.Or[error](err, apierror.ErrNotFound)
 	}
@@ -46,7 +46,7 @@ func newKey() *idtoken.Key {
 }
 
 // writeKey creates a key or changes the given fields. A new algorithm causes a rotation.
-func writeKey(rq *request.Context) (*wire.Response, error) {
+func (a *api) writeKey(rq *request.Context) (*wire.Response, error) {
 	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
 	k, err := loadForWrite(rq, settings, idtoken.KeyPrefix, newKey())
 	if err != nil {
@@ -57,17 +57,24 @@ func writeKey(rq *request.Context) (*wire.Response, error) {
 	engine.Set(rq.Fields, "rotation_period", &k.RotationPeriod)
 	engine.Set(rq.Fields, "verification_ttl", &k.VerificationTTL)
 	engine.Set(rq.Fields, "allowed_client_ids", &k.AllowedClientIDs)
+	k.ClientsOnly = k.ClientsOnly && !rq.Fields.Has("allowed_client_ids")
 	if err := k.Validate(); err != nil {
 		return nil, err
 	}
 	var dependencies []string
-	if rq.Auth.TargetExists && k.VerificationTTL < earlierTTL { // no other change can conflict with a role
+	if rq.Auth.TargetExists && k.VerificationTTL < earlierTTL { // no other change can conflict with its users
 		if roles, err := rolesOfKey(settings, name, k.VerificationTTL); roles != "" || err != nil {
 			return nil, cmp.Or(err,
 				apierror.BadRequest("unable to update key %q: these roles have a ttl above its verification_ttl: %s",
 					name, roles))
 		}
-		dependencies = []string{idtoken.RolePrefix}
+		outlivesKey := func(c *idtoken.Client) bool { return c.Key == name && c.IDTokenTTL > k.VerificationTTL }
+		if clients, err := a.clientNames(settings, outlivesKey); clients != "" || err != nil {
+			return nil, cmp.Or(err, apierror.BadRequest(
+				"unable to update key %q: these clients have an id_token_ttl above its verification_ttl: %s",
+				name, clients))
+		}
+		dependencies = []string{idtoken.RolePrefix, idtoken.ClientPrefix}
 	}
 	if k.Algorithm != k.Current.Public.Algorithm {
 		if err := rotate(rq, k, k.VerificationTTL); err != nil {
@@ -113,12 +120,21 @@ func withPrivateKeys(rq *request.Context, f func(engine.Sealer) error) error {
 	return f(rq.Node.Keys)
 }
 
-func deleteKey(rq *request.Context) (*wire.Response, error) {
+func (a *api) deleteKey(rq *request.Context) (*wire.Response, error) {
 	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
 	if roles, err := rolesOfKey(settings, name, 0); roles != "" || err != nil {
-		return nil, cmp.Or(err,
-			apierror.BadRequest("unable to delete key %q because it is currently referenced by these roles: %s",
-				name, roles))
+		return nil, cmp.Or(err, errInUse("key", name, "roles", roles))
 	}
-	return nil, rq.PutSetting(idtoken.KeyPrefix+name, nil, settings.Read(idtoken.RolePrefix))
+	clients, err := a.clientNames(settings, func(c *idtoken.Client) bool { return c.Key == name })
+	if clients != "" || err != nil {
+		return nil, cmp.Or(err, errInUse("key", name, "clients", clients))
+	}
+	return nil, rq.PutSetting(idtoken.KeyPrefix+name, nil,
+		settings.Read(idtoken.RolePrefix), settings.Read(idtoken.ClientPrefix))
+}
+
+// errInUse refuses the deletion of a setting that others name.
+func errInUse(kind, name, kindOfUsers, users string) error {
+	return apierror.BadRequest("unable to delete %s %q because it is currently referenced by these %s: %s",
+		kind, name, kindOfUsers, users)
 }

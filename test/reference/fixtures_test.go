@@ -36,6 +36,7 @@ var fixtures = map[string]func(*lab){
 	"engine-pki":     preparePKI,
 	"customers":      prepareCustomers,
 	"approvals":      prepareApprovals,
+	"provider":       prepareProvider,
 	"budgets":        prepareBudgets,
 	"engine-ssh":     prepareSSH,
 	"certificates":   prepareCertificates,

@@ -25,6 +25,8 @@ pages:
   - gateways
   - combined
   - oauth
+  - provider
+  - consent
   - status
   - debug
   - cluster

@@ -157,18 +157,20 @@ routes:
     description: Grove generates the key and never reveals its private part.
     parameters:
       name: (example main) The name of the key.
-      allowed_client_ids: The client IDs of the roles that may use the key. A `*` allows all. By
+      allowed_client_ids: The client IDs of the roles and clients that may use the key. A `*` allows all. By
         default, none may.
       algorithm: (default RS256) One of `RS256`, `RS384`, `RS512`, `ES256`, `ES384`, `ES512` and
         `EdDSA`. A change rotates the key.
       rotation_period: (default 24h) The time between automatic rotations, at least one minute.
       verification_ttl: (default 24h) The time for which a public key stays published after its
-        rotation. It cannot be shorter than the `ttl` of a role that uses the key.
+        rotation. It cannot be shorter than the `ttl` of a role or the `id_token_ttl` of a client that uses the key.
     example: {allowed_client_ids: [shop], algorithm: ES256}
 
   - route: GET identity/oidc/key/{name}
     like: POST identity/oidc/key/{name}
     summary: Reads the settings of a key.
+    description: The key `default` can be read before it is stored, and then shows the settings with which the
+      first role or client will create it.
     echo: true
 
   - route: LIST identity/oidc/key
@@ -178,7 +180,7 @@ routes:
     like: POST identity/oidc/key/{name}
     summary: Deletes a key. The identity tokens that it has signed can no longer be verified.
     errors:
-      400: A role still uses the key.
+      400: A role or a client still uses the key.
 
   - route: POST identity/oidc/key/{name}/rotate
     summary: Rotates a key now.
@@ -193,7 +195,8 @@ routes:
   - route: POST identity/oidc/role/{name}
     summary: Creates or changes a role, which describes the identity tokens for one audience.
     description: A role that names the missing key `default` creates it for
-      all client IDs, if the token may create that key.
+      all client IDs, if the token may create that key. The first role needs that right also if a client has
+      created the key.
     parameters:
       name: (example shop) The name of the role.
       key: (required) The name of the key that signs the tokens. It must allow the client ID.

@@ -41,9 +41,6 @@ var unserved = []unservedPaths{
 	{nil, []string{
 		"identity/mfa/method/duo", "identity/mfa/method/okta", "identity/mfa/method/pingid",
 	}, "the only type of MFA is totp"},
-	{nil, []string{
-		"identity/oidc/assignment", "identity/oidc/client", "identity/oidc/provider", "identity/oidc/scope",
-	}, "Grove signs identity tokens, but is no OIDC provider"},
 	{[]string{"jwt", "oidc"}, []string{"cel"}, "use a role with bound_claims"},
 	{[]string{"jwt", "oidc"}, []string{"oidc/poll"}, "use a login with a callback to the client"},
 	{[]string{"transit"}, []string{"derive-key"}, "see docs/api-differences.md"},
