@@ -150,15 +150,21 @@ func (g *generator) populate(n tenant, home string, starts ...string) {
 	add(wire.HolderLoginRole, "auth/approle/role/app",
 		addToken(n.call("POST", "", "auth/approle/login", obj{"role_id": "app", "secret_id": secret})))
 
-	n.set("auth/token/roles/r", obj{
-		"allowed_policies": g.some(rolePolicies), "allowed_policies_glob": g.pick("p*", "*1", "none*"),
-		"disallowed_policies": append(g.some(rolePolicies), "q1"),
-	})
+	listed := g.some(rolePolicies)
+	glob := g.pick("p*", "*1", "none*")
+	disallowed := append(g.some(rolePolicies), "q1")
+	n.set("auth/token/roles/r", obj{"allowed_policies": listed, "allowed_policies_glob": glob, "disallowed_policies": disallowed})
+	choices := slices.Collect(slices.Chunk(rolePolicies, 1))
+	// Policies can grant more together than alone: the longer prefix of one hides a deny of another.
+	together := slices.DeleteFunc(listed, func(name string) bool { return slices.Contains(disallowed, name) })
+	if len(together) > 1 {
+		choices = append(choices, together)
+	}
 	var ofRole []string
 	for _, team := range []string{"a", "b", "none"} {
 		creator := n.person("maker-"+team, []string{"maker"}, obj{"metadata": obj{"team": team}}).Text("auth.client_token")
-		for _, name := range rolePolicies {
-			if a := n.call("POST", creator, "auth/token/create/r", obj{"policies": name}); a.Status != 400 {
+		for _, policies := range choices {
+			if a := n.call("POST", creator, "auth/token/create/r", obj{"policies": policies}); a.Status != 400 {
 				ofRole = append(ofRole, addToken(a))
 			}
 		}

@@ -49,6 +49,8 @@ var unseenHolders = []string{
 	"The roles of login methods that are plugins are not listed.",
 	"An entity is judged with the policies of its userpass accounts. The roles of other login methods have rows of " +
 		"their own, and may add policies and denies to any entity that logs in with them.",
+	"A token role is judged with each of its policies, and with all listed ones together. In rare cases, " +
+		"another combination grants more.",
 	"The row of a role does not tell who can use that role: ask for the path of its secret IDs, or for auth/token/create/ROLE.",
 }
 
