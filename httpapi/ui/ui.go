@@ -17,8 +17,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/holderui"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/importui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/applicationui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/approvalui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/archiveui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/authorizeui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/customerui"
@@ -63,6 +65,7 @@ func families() []page.Family {
 		pkiui.Family(),
 		transitui.Family(),
 		mfaui.Family(),
+		applicationui.Family(),
 		incidentui.Family(),
 		namespaceui.Family(),
 		quotaui.Family(),
@@ -74,6 +77,7 @@ func families() []page.Family {
 		importui.Family(),
 		sshui.Family(),
 		signin.Family(),
+		authorizeui.Family(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -32,6 +33,19 @@ type rowActions struct{ Rotate, Lock, Unlock, Revoke bool }
 
 // Name returns a text for links and titles.
 func (t *tokenRow) Name() string { return cmp.Or(t.FullName, t.DisplayName, "token") }
+
+// Purpose says what an application can do with the token, or is "" unless it is an access token.
+func (t *tokenRow) Purpose() string {
+	switch access := token.AccessOf(t.Path); access.Kind {
+	case token.SignIn:
+		return "Your sign-in to " + access.Client
+	case token.Consent:
+		return access.Client + " acts for you at " + access.Target
+	case token.Exchanged:
+		return access.Target + " calls Grove for " + access.Client
+	}
+	return ""
+}
 
 // ShortAccessor returns enough of the accessor to tell tokens of one name apart.
 func (t *tokenRow) ShortAccessor() string { return t.Accessor[:min(len(t.Accessor), 8)] }
@@ -81,8 +95,9 @@ func completeRows(c *page.Context, rows []*tokenRow) {
 		byHolder := slices.ContainsFunc(t.Locks, func(name string) bool {
 			return strings.HasPrefix(name, fsm.HolderLockPrefix)
 		})
+		isOwnKey := !foreign[t.Accessor] && t.Purpose() == "" // an application could not get a new value
 		t.Can = rowActions{
-			Rotate: rotate && !foreign[t.Accessor], Lock: lock && !byHolder, Unlock: unlock && byHolder, Revoke: revoke,
+			Rotate: rotate && isOwnKey, Lock: lock && !byHolder, Unlock: unlock && byHolder, Revoke: revoke,
 		}
 	}
 }

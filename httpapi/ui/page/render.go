@@ -24,6 +24,8 @@ type View struct {
 	// Forward is a trusted address that the browser opens at once. Unlike a redirect, it may lead
 	// from a form to another site without an exception in the Content-Security-Policy.
 	Forward string
+	// WithoutMenu gives a signed-in user the narrow layout of the sign-in page.
+	WithoutMenu bool
 	// Found states that each text of a QueryForm is the name of an existing object or a part of one,
 	// and may therefore appear in an address.
 	Found bool
@@ -45,6 +47,9 @@ type layout struct {
 	Posted          bool // the page answers a form, so it cannot be fetched again
 	Metered         bool // as in Session
 }
+
+// ForwardURL exempts View.Forward from the filter of templates, which refuses the schemes of installed programs.
+func (l *layout) ForwardURL() template.URL { return template.URL(l.View.Forward) }
 
 // Render answers with a page of the handler's family.
 func (c *Context) Render(v View) error {
@@ -84,7 +89,7 @@ func (c *Context) newLayout(family string, v View) (l *layout, err error) {
 	if c.isLiveUpdate() {
 		return l, nil // only the content is used
 	}
-	if c.Session.Token != "" && c.Node.Initialized {
+	if c.Session.Token != "" && c.Node.Initialized && !v.WithoutMenu {
 		if l.Navigation, err = c.navigation(); err != nil {
 			return nil, err
 		}

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
 const lookupSelf = "auth/token/lookup-self"
@@ -101,6 +103,19 @@ func (c *Context) startStandbySession(token string) error {
 		return err
 	}
 	return c.Cookies.Set(sessionCookie, Session{Token: token, Name: "root"}, 0)
+}
+
+// HasLiveSession reports whether the browser of a public route is signed in with a token that works now.
+func (c *Context) HasLiveSession() (bool, error) {
+	var s Session
+	if !c.Cookies.Get(sessionCookie, &s) || s.Token == "" {
+		return false, nil
+	}
+	err := c.site.api.CheckToken(c.Request, s.Token)
+	if apierror.IsRefusal(err) && apierror.From(err).Status != http.StatusTooManyRequests {
+		return false, nil
+	}
+	return err == nil, limitError(err)
 }
 
 // EndSession removes the session cookie.
