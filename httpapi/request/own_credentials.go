@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
@@ -65,7 +66,10 @@ func (o Origins) LoginBar(asOwner bool) engine.LoginBar {
 
 // isLogin reports whether c is the token of a login. An adopted token records no login mount, so only
 // its path shows that it comes from a login.
-func isLogin(c *token.Record) bool { return c.FromLogin() || !strings.HasPrefix(c.Path, TokenMount) }
+func isLogin(c *token.Record) bool {
+	isDerived := strings.HasPrefix(namespace.NameOf(c.Path), TokenMount) || c.IsCollected()
+	return c.FromLogin() || !isDerived
+}
 
 // isOnlyBoundLogin reports whether c is a login without other constraints than a binding. Such a token
 // must be able to renew the certificate with which it logs in.
@@ -101,10 +105,11 @@ func mayComeFromRole(t token.Trail) bool {
 		return true
 	}
 	for _, step := range slices.Backward(t[0]) {
+		isOfRole := strings.HasPrefix(namespace.NameOf(step.Path), TokenMount+"create/")
 		switch {
 		case step.Kind == token.LoginStep:
 			return false
-		case step.Kind == token.GapStep, step.Kind == token.HopStep, strings.HasPrefix(step.Path, TokenMount+"create/"):
+		case step.Kind == token.GapStep, step.Kind == token.HopStep, isOfRole:
 			return true
 		}
 	}

@@ -480,6 +480,37 @@ func TestRepeatWithAKeyReturnsTheSameResult(t *testing.T) {
 	s.Get(first.Text("auth.client_token"), "kv/prod").Want(200)
 }
 
+// A repeat would otherwise return the token without its wrapping.
+func TestWrappedCollectionWithAKeyIsRefusedBeforeItsEffect(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, "")
+	id := s.approvedRequest(s.amy.token)
+	s.collect(s.amy.token, id, apitest.WrapHeader, "1m", apitest.KeyHeader, "collect").Refused(400, "but not both")
+	wrapping := s.collect(s.amy.token, id, apitest.WrapHeader, "1m").Want(200).Text("wrap_info.token")
+	s.Get(s.Post(wrapping, "sys/wrapping/unwrap", nil).Want(200).Text("auth.client_token"), "kv/prod").Want(200)
+}
+
+// A new login would have no fixed end.
+func TestCollectedTokenChangesNoPasswordOfItsOwnerLikeAnyChild(t *testing.T) {
+	t.Parallel()
+	for _, namespace := range []string{"", "team"} {
+		s := newServer(t, namespace)
+		s.policy("own", rule("auth/people/users/{{identity.entity.name}}/password", "update")+rule("auth/token/create", "update"))
+		cat := s.newPerson("cat", "ask,own").token
+		change := func(token string) *apitest.Response {
+			return s.call("POST", token, "auth/people/users/cat/password", obj{"password_hash": enginetest.CheapHash("new")})
+		}
+		collected := s.collect(cat, s.approvedRequest(cat)).Want(200)
+		child := s.call("POST", cat, "auth/token/create", obj{"max_depth": 0}).Want(200)
+		for name, derived := range map[string]*apitest.Response{"the collected token": collected, "a child": child} {
+			if r := change(derived.Text("auth.client_token")); r.Status != 403 || !strings.Contains(r.Raw, "only the token of a login") {
+				t.Errorf("%s in the namespace %q: got %d %s, want 403 because it is no login", name, namespace, r.Status, r.Raw)
+			}
+		}
+		change(cat).Want(204)
+	}
+}
+
 func TestWaitEnds(t *testing.T) {
 	for name, tc := range map[string]struct {
 		event  func(s *server, id string)

@@ -32,6 +32,9 @@ func collect(rq *request.Context) (*wire.Response, error) {
 	}
 	valid = valid[:r.Required]
 	r.audit(rq, "collect", valid)
+	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
+		return nil, err
+	}
 
 	id, err := newTokenID(rq)
 	if err != nil {
