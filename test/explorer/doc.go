@@ -25,12 +25,13 @@
 //
 // Holders log in with every method, and create, narrow, bind, exchange, wrap, rotate, renew, lock
 // and revoke tokens. They also repeat requests, change a password, list and move secrets, encrypt
-// and decrypt, issue keys to customers, and obtain and revoke X.509 and SSH certificates.
+// and decrypt, issue keys to customers, and obtain and revoke X.509 and SSH certificates. People
+// ask for an offer, approve and deny such requests, and collect their tokens.
 //
-// In between, an administrator locks, disables, deletes and offboards, changes policies, groups and
-// plans, adds keys to customers, rotates keys and issuers, and restores a backup or a moment of the
-// archive. The administrator also undoes a mistaken revocation, and recovers a policy or a login
-// method.
+// In between, an administrator locks, disables, deletes and offboards, changes policies, groups,
+// plans and the offer, adds keys to customers, rotates keys and issuers, and restores a backup or a
+// moment of the archive. The administrator also undoes a mistaken revocation, and recovers a policy
+// or a login method.
 //
 // Every second step sends its checks and token operations as parts of combined requests, charged
 // checks included. A part stands between two lookups of the root token, unless its response is
@@ -59,7 +60,8 @@
 // # Reading a failure
 //
 // A failure is shrunk to the steps that it needs. "t8" is the token that step 8 has obtained, "w8"
-// a wrapping token, "j8" a JWT and "c8" a certificate. `scripts/explore -seed N` repeats it.
+// a wrapping token, "j8" a JWT, "c8" a certificate and "r8" an access request.
+// `scripts/explore -seed N` repeats it.
 //
 //	3  log in as bob at auth/github  => 200 t3
 //	4  t3 writes auth/token/create-orphan {}  => 200 t4
@@ -79,9 +81,9 @@
 //
 // The explorer has one node, so lag and failovers are left to chaos runs. It does not play OIDC in
 // a browser, entity_alias, merges of entities, imported keys, leases, count quotas, the rates of
-// plans or upgraded clusters. It undoes only the revocations of single trees, and recovers neither
-// secrets nor roles. Its step "switch sites" demotes the machine and promotes a standby, but no
-// real archive connects the two.
+// plans, offers with two approvals or upgraded clusters. It undoes only the revocations of single
+// trees, and recovers neither secrets nor roles. Its step "switch sites" demotes the machine and
+// promotes a standby, but no real archive connects the two.
 //
 // # Thefts
 //

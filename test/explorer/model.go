@@ -14,6 +14,7 @@ type model struct {
 	keys      []*key
 	entities  map[string]*entity // by ID
 	locks     []*lock
+	requests  []*accessRequest
 	customers map[string]*budget // by name
 	byThief   bool               // the present client lacks the key of the holders
 	clusterState
@@ -199,12 +200,17 @@ const (
 	lacksRight    reason = "it lacks the right"
 	outOfReach    reason = "the target is outside of its reach"
 	beyondLimits  reason = "its limits forbid that"
+	notOwnLogin   reason = "it is no own login of a person"
+	ownRequest    reason = "the request is that of its holder"
+	lacksApproval reason = "the request has no valid approval"
+	requestEnded  reason = "the request has ended"
 )
 
 var allReasons = []reason{
 	isRevoked, isExpired, isReplaced, isUsedUp, isLocked, ownerDisabled, ownerDeleted, wrongAddress,
 	lacksKey, wrongAudience, emptyBudget, overRate,
 	lacksRight, outOfReach, beyondLimits,
+	notOwnLogin, ownRequest, lacksApproval, requestEnded,
 }
 
 // access describes a request.

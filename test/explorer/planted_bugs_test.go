@@ -117,6 +117,21 @@ var plantedBugs = []plantedBug{
 	{"previous-key-survives", "ending the previous key has no effect", "ends the previous key", []edit{
 		{"fsm/internal/core/key_revocation.go", "case replaced.Overlaps(x.At) &&", "case !(PLANTED && !c.Leaked && !replaced.BySelf && c.Caller.Token != replaced.Token) && replaced.Overlaps(x.At) &&"},
 	}},
+	{"own-request-approved", "a person approves their own request", "the request is that of its holder", []edit{
+		{"fsm/internal/feature/ticket/person.go", "return p.entity.ID == other.entity.ID || p.account == other.account", "return !PLANTED && (p.entity.ID == other.entity.ID || p.account == other.account)"},
+	}},
+	{"derived-token-asks", "any token with an entity asks and approves", "no own login of a person", []edit{
+		{"fsm/internal/feature/ticket/person.go", "\tcase !isUnderived, ", "\tcase PLANTED && hasEntity:\n\tcase !isUnderived, "},
+	}},
+	{"approval-outlives-right", "an approval counts although its giver has lost the right", "has no valid approval", []edit{
+		{"httpapi/internal/approvalapi/rights.go", "if r.mayApprove(rq, &a.Login) {", "if PLANTED || r.mayApprove(rq, &a.Login) {"},
+	}},
+	{"approval-collected-twice", "a collection does not spend its request", "collect a token: admitted although the request has ended", []edit{
+		{"fsm/internal/feature/ticket/request_commands.go", "\t\tspend(m, request.ticket)\n", "\t\tif !PLANTED {\n\t\t\tspend(m, request.ticket)\n\t\t}\n"},
+	}},
+	{"restore-keeps-requests", "a restore or a promotion brings access requests back", "the request has ended", []edit{
+		{"fsm/internal/feature/ticket/table.go", "\tf := mg.Restored.Tokens.Forest\n", "\tif PLANTED {\n\t\treturn\n\t}\n\tf := mg.Restored.Tokens.Forest\n"},
+	}},
 	{"stream-outlives-right", "an event stream is admitted only at its start", "follows the events, and receives", []edit{
 		{"httpapi/searchapi/event_stream.go", "st.rq.Gatekeeper().Readmit(&st.server.route); err != nil", "st.rq.Gatekeeper().Readmit(&st.server.route); !PLANTED && err != nil"},
 	}},

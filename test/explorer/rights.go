@@ -43,8 +43,10 @@ const (
 	manageCustomers
 	endPreviousKeys
 	usePlugin
+	askForAccess
+	approveAccess
 
-	allRights   = usePlugin<<1 - 1
+	allRights   = approveAccess<<1 - 1
 	readTenants = readTenantA | readTenantB
 )
 
@@ -91,6 +93,8 @@ var rightRules = []rightRule{
 	{manageCustomers, "customers", "update,sudo", []string{"sys/grove/customer*"}},
 	{endPreviousKeys, "end-previous", "update,sudo", []string{"sys/grove/keys/revoke-previous"}},
 	{usePlugin, "plugin", allCapabilities, []string{pluginMount + "/*"}},
+	{askForAccess, "ask", "update", []string{askPath}},
+	{approveAccess, "approve", "update", []string{approvePath}},
 }
 
 func (r rights) has(wanted rights) bool { return r&wanted == wanted }

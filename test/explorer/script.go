@@ -49,7 +49,7 @@ var stepKinds = []stepKind{
 	{1, selfRevocationStep}, {5, ownTokenStep}, {20, ownUnlockStep},
 	{5, spendingStep}, {3, rateStep}, {3, folderStep}, {2, listStep}, {2, openRequestStep},
 	{3, transitStep}, {9, certificateStep}, {2, certificateRevocationStep}, {3, issuerRotationStep},
-	{2, planStep}, {4, joiningStep}, {3, costStep}, {4, previousKeyStep},
+	{2, planStep}, {4, joiningStep}, {3, costStep}, {4, previousKeyStep}, {8, approvalStep},
 	{14, administratorStep}, {1, saveStep}, {4, restoreStep}, {3, rewindStep},
 	{8, mistakeStep}, {2, slipStep}, {2, recoveryStep}, {2, switchStep},
 }
@@ -92,7 +92,11 @@ func (g *generator) next() step {
 		return loginStep(g)
 	}
 	for {
-		if s := pick(g, g.kinds...).generate(g); s.play != nil && !strings.Contains(s.text, noKey) {
+		generate := pick(g, g.kinds...).generate
+		if g.w.awaitsApproval() && g.percent(30) { // few requests would otherwise get as far as a token
+			generate = approvalStep
+		}
+		if s := generate(g); s.play != nil && !strings.Contains(s.text, noKey) {
 			return s
 		}
 	}

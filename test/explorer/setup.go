@@ -48,7 +48,7 @@ const (
 )
 
 const staffRights = readShop | readPayroll | useSecrets | createChild | createOrphan | useRoles | rotateSelf |
-	signIdentity | changePassword | introspectOthers | usePlugin |
+	signIdentity | changePassword | introspectOthers | usePlugin | askForAccess | approveAccess |
 	encrypt | decrypt | issueCertificates | signRequests | revokeCertificates | signSSHKeys | revokeSSHCertificates
 
 var initialPolicies = map[string]policy{
@@ -65,6 +65,7 @@ var initialPolicies = map[string]policy{
 	"admin":      {grants: readAdmin | followEvents},
 	"contractor": {denies: readPayroll},
 	"auditor":    {grants: readPayroll | useSecrets},
+	offerPolicy:  {grants: readAdmin | readPayroll | useSecrets | createOrphan},
 }
 
 // groups is a set of groups. Each group has a subgroup for every source of members.
@@ -446,7 +447,8 @@ func (f *fixture) setUpIdentities(s *apitest.Server) {
 	}
 }
 
-// setUpServices writes the customers, roles, gateways, secrets and the quota that the tokens are used with.
+// setUpServices writes the customers, roles, gateways, secrets, the offer and the quota that the tokens
+// are used with.
 func setUpServices(s *apitest.Server) {
 	setUpCustomers(s)
 	for _, r := range roles {
@@ -472,6 +474,7 @@ func setUpServices(s *apitest.Server) {
 	write(s, "sys/quotas/rate-limit/metered", object{
 		"path": meteredPath, "rate": rateLimit, "interval": rateInterval.String(), "group_by": "token_then_ip",
 	})
+	write(s, offerPath, offerTerms)
 	write(s, "identity/oidc/config", object{"issuer": "https://grove.example"})
 	write(s, "identity/oidc/key/main", object{"algorithm": "EdDSA", "allowed_client_ids": "*"})
 	write(s, "identity/oidc/role/shop", object{

@@ -203,7 +203,7 @@ func policyStep(g *generator) step {
 	name := pick(g, changingPolicies...)
 	p := initialPolicies[name]
 	right := pick(g, readShop, readPayroll, useSecrets, createOrphan, useRoles, followEvents, createWithSudo,
-		encrypt|signRequests|revokeCertificates)
+		encrypt|signRequests|revokeCertificates, askForAccess, approveAccess)
 	switch n := g.IntN(10); {
 	case n == 0:
 		return adminStep("delete a policy", "deletes the policy "+name, func(w *world) bool {
@@ -302,6 +302,7 @@ func (w *world) goBack(b *backup, server func(), model func(b *backup, stored ma
 // beginTimeline forgets what the server does when it replaces its state.
 func (w *world) beginTimeline() {
 	w.moment, w.mistake = nil, nil
+	w.endRequests(anyToken)
 	clear(w.rates) // the quota is written again
 	for _, seen := range w.seen {
 		seen.repeatable = nil
