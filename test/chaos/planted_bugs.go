@@ -228,6 +228,12 @@ var bugs = []bug{
 	{"passcode-again", "apply accepts a passcode that was used", []string{"mfa"}, []edit{
 		{"fsm/mfa/verify.go", "case s.Used.Contains(a.Step):", "case !PLANTED && s.Used.Contains(a.Step):"},
 	}},
+	{"approval-collected-twice", "a collection does not spend its request", []string{"P30"}, []edit{
+		{"fsm/internal/feature/ticket/request_commands.go", "\t\tspend(m, request.ticket)\n", "\t\tif !PLANTED {\n\t\t\tspend(m, request.ticket)\n\t\t}\n"},
+	}},
+	{"restore-keeps-requests", "a restore brings the access requests of its backup back", []string{"P30"}, []edit{
+		{"fsm/internal/feature/ticket/table.go", "\tf := mg.Restored.Tokens.Forest\n", "\tif PLANTED {\n\t\treturn\n\t}\n\tf := mg.Restored.Tokens.Forest\n"},
+	}},
 	{"transit-rotations-overwrite", "concurrent rotations of a transit key store two keys under one version", []string{"transit"}, []edit{
 		{"engine/internal/transit/key.go", "\traw, _ := rq.Storage.Find(entry)\n", `	find := rq.Storage.Find
 	if PLANTED {

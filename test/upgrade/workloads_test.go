@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/tokengrove/grove/engine/enginetest"
 )
 
 // workloads are the clients of the test. Each round has a unique name for the objects that it
 // makes.
 var workloads = []func(l *load, name string, round int){
 	tokenTrees, limitedTokens, batchTokens, locks, revocationsByFilter, gatewayChecks, policiesAndRoles, logins,
-	wrappedAnswers, largeTokens, secrets,
+	wrappedAnswers, largeTokens, secrets, approvals,
 }
 
 // prepare writes the configuration that the workloads share.
@@ -254,4 +256,36 @@ func secrets(l *load, name string, _ int) {
 	l.write("sys/grove/kv/move", fields{"from": "secret/" + name + "/", "to": "secret/moved/" + name + "/"})
 	l.expect(expectation{"a moved secret", get("secret/data/moved/"+name+"/db", l.root), 200, map[string]string{"data": "map[password:" + name + "]"}})
 	l.expect(expectation{what: "the old name of a moved secret", read: get("secret/data/"+name+"/db", l.root), status: 404})
+}
+
+// approvals takes access requests to each of their states, as soon as the cluster version allows an offer. A release
+// without offers does not know the route.
+func approvals(l *load, name string, _ int) {
+	const access = "sys/grove/access/"
+	offer := post(access+"offers/"+name, l.root, fields{"policies": "team", "max_ttl": "2h"})
+	if l.send(offer, 200, 204, 400, 404).Status >= 400 {
+		return
+	}
+	askPath, approvePath := access+"request/"+name, access+"approve/"+name
+	l.write("sys/policies/acl/"+name, fields{"policy": fmt.Sprintf(`
+		path %q { capabilities = ["update"] }
+		path %q { capabilities = ["update"] }`, askPath, approvePath)})
+	logIn := func(user string) string {
+		l.write("auth/userpass/users/"+user, fields{"password_hash": enginetest.CheapHash(user), "token_policies": name})
+		return l.send(post("auth/userpass/login/"+user, "", fields{"password": user}), 200).Text("auth", "client_token")
+	}
+	requester, approver := logIn(name+"-requester"), logIn(name+"-approver")
+	decided := func(deny bool) (path string) {
+		id := l.send(post(askPath, requester, fields{"reason": name}), 200).Text("data", "id")
+		l.send(post(approvePath, requester, fields{"id": id}), 403)
+		l.send(post(approvePath, approver, fields{"id": id, "deny": deny}), 200)
+		return access + "requests/" + id
+	}
+	l.expect(expectation{"an approved request", get(decided(false), requester), 200, map[string]string{"state": "approved"}})
+	l.expect(expectation{what: "a denied request", read: post(decided(true)+"/collect", requester, nil), status: 404})
+
+	collect := post(decided(false)+"/collect", requester, nil)
+	token := l.send(collect, 200).Text("auth", "client_token")
+	l.expect(expectation{"a collected token", get("auth/token/lookup-self", token), 200, map[string]string{"renewable": "false"}})
+	l.expect(expectation{what: "a collected request", read: collect, status: 404})
 }

@@ -24,6 +24,8 @@
 //	     report differed from the secrets that were read
 //	P23  a bound token, or one that was made from it, worked without its key or after the revocation
 //	     of its source, or was refused with its key
+//	P30  a requester approved their own request, or an approval yielded two tokens or survived a
+//	     restore, or its first collection was refused
 //
 // Further promises have names:
 //
@@ -95,6 +97,8 @@
 //   - P25: the administrators of new namespaces, beside a neighbor with equal names. None is
 //     accepted in another namespace. No node accepts one after a lock or a deletion, and all do
 //     after an unlock. A lock outlasts the restore of a backup without it.
+//   - P30: access requests, which their requester tries to approve first. After the approval, all
+//     nodes race to collect the token. At most one gets it, and none does after a restore.
 //   - serial: all of these certificates, and the roots of the rotations. No serial number occurs
 //     twice.
 //   - backup: scheduled backups to an S3 server that at times fails, loses uploads or changes

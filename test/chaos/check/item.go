@@ -16,6 +16,7 @@ var promises = map[history.Topic]string{
 	history.LockedTeam:      "P25",
 	history.ImportedKeys:    "import",
 	history.Passcode:        "mfa",
+	history.ApprovedRequest: "P30",
 	history.ContainedLogin:  "P22",
 	history.StolenLogin:     "P22",
 	history.Bystanders:      "P22",
@@ -151,7 +152,20 @@ func (it *item) refusalDuring(o *history.Operation) (f finding, proven bool) {
 			}
 		}
 	}
+	if it.topic == history.ApprovedRequest {
+		approval := it.approvalBeforeRestore(o)
+		return finding{itemEnded, o, approval}, approval != nil
+	}
 	return f, false
+}
+
+// approvalBeforeRestore returns the approval of an access request if a whole restore lies between it and o,
+// and otherwise nil.
+func (it *item) approvalBeforeRestore(o *history.Operation) *history.Operation {
+	return it.find(func(e *history.Operation) bool {
+		isBetween := func(r *restore) bool { return r.from > e.Return && r.to < o.Invoke }
+		return e.Kind == history.IssueItem && e.Outcome == history.Applied && slices.ContainsFunc(it.run.restores, isBetween)
+	})
 }
 
 // validDuring returns an issue or a use which proves that the item was valid during the use o, or nil.
@@ -192,10 +206,12 @@ func (it *item) counts(e, o *history.Operation) bool {
 }
 
 // restoresThatMayUndo returns the restores that may have undone e before o returned, or an earlier
-// operation of the item, without which e may have had no effect.
+// operation of the item, without which e may have had no effect. The restore of a later backup
+// ends an access request too.
 func (it *item) restoresThatMayUndo(e, o *history.Operation) (found []*restore) {
 	for _, r := range it.run.restores {
-		if r.from <= o.Return && r.save.Invoke <= e.Return && r.to >= it.start {
+		mayLack := r.save.Invoke <= e.Return || it.topic == history.ApprovedRequest
+		if r.from <= o.Return && mayLack && r.to >= it.start {
 			found = append(found, r)
 		}
 	}
@@ -204,11 +220,11 @@ func (it *item) restoresThatMayUndo(e, o *history.Operation) (found []*restore) 
 
 // remembersThrough reports whether a restore keeps the end and the uses of the item in any case. It
 // keeps all used passcodes, all revocations of certificates, the storage of plugins and the locks of namespaces,
-// and lets no token be adopted again that its backup lacks.
+// brings no access request back, and lets no token be adopted again that its backup lacks.
 func (it *item) remembersThrough(r *restore) bool {
 	mayBeInBackup := func(e *history.Operation) bool { return e.Kind == history.UseItem && e.Invoke <= r.save.Return }
 	return it.topic == history.Passcode || it.topic == history.Certificate || it.topic == history.TiedCertificate ||
-		it.topic == history.PluginSecret || it.topic == history.LockedTeam ||
+		it.topic == history.PluginSecret || it.topic == history.LockedTeam || it.topic == history.ApprovedRequest ||
 		it.topic == history.OldToken && it.find(mayBeInBackup) == nil
 }
 

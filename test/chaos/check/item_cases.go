@@ -48,6 +48,14 @@ var itemCases = []itemCase{
 	{history.Passcode, itemUsedUp, nil, "mfa: logins with a used passcode"},
 	{history.Passcode, itemUsedUp, afterRestore, "mfa:   of them, after a later restore"},
 
+	{history.ApprovedRequest, itemValid, nil, "approval: first collections of an approved request"},
+	{history.ApprovedRequest, itemMisused, nil, "approval: approvals by the requester, and collections by the approver"},
+	{history.ApprovedRequest, itemContested, nil, "approval: collections that lost the race for the token"},
+	{history.ApprovedRequest, itemUsedUp, nil, "approval: collections after a successful one"},
+	{history.ApprovedRequest, itemUsedUp, afterKill, "approval:   of them, at a node that was killed since"},
+	{history.ApprovedRequest, itemUsedUp, afterOlderBackup, "approval:   of them, after the restore of an earlier backup"},
+	{history.ApprovedRequest, itemEnded, nil, "approval: collections of a request that a restore has ended"},
+
 	{history.ContainedLogin, itemEnded, nil, "theft: requests with a contained credential"},
 	{history.StolenLogin, itemValid, nil, "theft: requests with a released credential"},
 	{history.StolenLogin, itemEnded, nil, "theft: requests with a credential that an incident has ended"},

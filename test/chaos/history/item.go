@@ -22,6 +22,9 @@ const (
 	ImportedKeys Topic = "imported-keys"
 	// Passcode is a TOTP passcode, which has one use. A login without it is a misuse.
 	Passcode Topic = "passcode"
+	// ApprovedRequest is an access request. Its issue is the approval, and its one use collects the token. Every
+	// restore ends it. An approval by the requester and a collection by the approver are misuses.
+	ApprovedRequest Topic = "approved-request"
 	// ContainedLogin is all that descends from a stolen login, until an incident contains it.
 	ContainedLogin Topic = "contained-login"
 	// StolenLogin is the same credentials from their release, if there is one, until an incident ends them.

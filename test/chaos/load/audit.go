@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -120,7 +122,8 @@ func (l *Load) list(ctx context.Context, node int) ([]string, error) {
 }
 
 // row looks up one live token. known reports whether the run created it. The row of an unknown
-// token has only its accessor, and those of the root token, of persons, budgets and items are empty.
+// token has only its accessor, and those of the root token, of persons, budgets, items and tickets
+// are empty.
 func (l *Load) row(ctx context.Context, node int, accessor string) (row history.Row, known bool, err error) {
 	r, err := l.sendUntilAnswered(ctx, node, request{
 		method: "POST", path: "auth/token/lookup-accessor", token: l.cfg.Root,
@@ -130,7 +133,8 @@ func (l *Load) row(ctx context.Context, node int, accessor string) (row history.
 		return row, false, err
 	}
 	d := r.body.Data
-	if d.Path == "auth/token/root" || d.Entity != "" || d.Budget != nil || d.Meta[itemMetaKey] != "" ||
+	isTicket := strings.HasPrefix(d.Path, token.TicketPath)
+	if d.Path == "auth/token/root" || isTicket || d.Entity != "" || d.Budget != nil || d.Meta[itemMetaKey] != "" ||
 		d.Audience != nil { // an exchange sets no metadata
 		return row, false, nil
 	}

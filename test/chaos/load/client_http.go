@@ -128,6 +128,8 @@ type body struct {
 		Audience []string          `json:"audience"`
 		Budget   *struct{}         `json:"budget"`
 
+		ID string // of an access request
+
 		Results  []struct{ Status, Accessor string } // of an import
 		MethodID string                              `json:"method_id"`
 		URL      string                              // of a TOTP secret

@@ -56,6 +56,8 @@ type Load struct {
 	hasPlugin  bool          // they host plugins
 	// neighborToken is that of the namespace neighbor, or "" if the servers have no namespaces.
 	neighborToken string
+	// approverToken is the login that approves requests, or "" if the servers have no offers.
+	approverToken string
 	keyPrefix     string
 	lastID        atomic.Uint64 // of a lock, a backup, a person, an item, a gateway's request, or a secret's value
 	heldLocks     sync.Map      // has the IDs of the locks that a client is going to delete
@@ -106,6 +108,9 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	}
 	if err == nil {
 		err = l.prepareNamespaces(ctx)
+	}
+	if err == nil {
+		err = l.prepareApprovals(ctx)
 	}
 	if err == nil {
 		l.idempotent, err = l.detectIdempotency(ctx)
@@ -257,7 +262,7 @@ func (l *Load) Run(ctx context.Context) {
 	for _, rounds := range [][]round{
 		{(*client).delegate}, {(*client).bindTokens}, {(*client).importKeys}, {(*client).showPasscode},
 		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},
-		{l.pki.play}, {l.ssh.play}, {(*client).stealLogin},
+		{l.pki.play}, {l.ssh.play}, {(*client).stealLogin}, {(*client).collectApproval},
 		{(*client).runTeam, (*client).runTeam, (*client).lockTeam},
 	} {
 		start(func(c *client, ctx context.Context) { c.playRounds(ctx, rounds...) })

@@ -46,6 +46,7 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 	}
 	team := c.newTeam(history.LockedTeam, history.IssueItem)
 	secret, readSecret := c.storeSingleUse()
+	collected, uncollected := c.newApprovedRequest(), c.newApprovedRequest()
 	unlockEarlier := c.lock(lockedBefore)
 	old, savedGroup := c.pool.currentTokens(), c.groups.current()
 	c.backupEpoch.Add(1)
@@ -64,6 +65,13 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 		race := func() { secret.try(history.UseItem, readSecret) }
 		race()
 		c.restoredReads = append(c.restoredReads, race)
+	}
+	if collected != nil { // the backup has both approved
+		collected.race()
+		defer collected.race()
+	}
+	if uncollected != nil {
+		defer uncollected.race()
 	}
 	task.Sleep(ctx, time.Duration(500+c.rand.IntN(3500))*time.Millisecond)
 	recent := c.pool.currentTokens()
