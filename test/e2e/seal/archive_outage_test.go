@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/s3test"
 )
@@ -27,11 +28,11 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
 	nd, backup := c.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
 	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
 	later := c.Create(nd, c.Root, nil)
-	c.awaitShipped()
+	c.AwaitShipped()
 	sealKey := dataField(c.Expect(200, nd, "GET", "sys/grove/seal", c.Root, nil), "seal_key_id")
 	next, verify := c.startVerification(keys[0])
 
@@ -63,7 +64,7 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
 	nd, backup := c.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
 	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
 
@@ -83,11 +84,11 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	c.WantOutput(nd, 2, "The cluster is restored, but", "operator", "raft", "snapshot", "restore", backup)
 	c.WantOutput(nd, 0, "THE ARCHIVE LACKS THIS CHANGE", "operator", "raft", "snapshot", "restore", "-ignore-archive", backup)
 	store.RefusedUploads.Store(nil)
-	c.awaitShipped()
+	c.AwaitShipped()
 	c.WantOutput(nd, 0, "", "operator", "archive", "drill")
 
 	other := start(t, 1)
-	key := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
+	key := e2etest.UnsealKeysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
 	other.WantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
 	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	c.Root = other.Root
@@ -103,7 +104,7 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	c.WantOutput(nd, 0, "", "operator", "unseal", key)
 
 	c.Create(nd, c.Root, nil)
-	c.awaitShipped()
+	c.AwaitShipped()
 	store.Down.Store(true)
 	c.WantOutput(nd, 0, "", "operator", "unseal", key) // a spare key, which the archive has
 	store.Down.Store(false)
@@ -125,7 +126,7 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	c.Expect(400, nd, "POST", "sys/grove/unseal-keys", admin, map[string]any{"secret_shares": 1})
 	c.WantOutput(nd, 2, "without unseal keys that open its archive", "operator", "rekey", "-remove")
 
-	key := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
+	key := e2etest.UnsealKeysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
 	other.WantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
 	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	c.Root = other.Root
@@ -152,10 +153,10 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	dir := t.TempDir()
 	c, other := start(t, 1), start(t, 1)
 	nd, folder, foreign := c.Nodes[0], filepath.Join(dir, "own"), filepath.Join(dir, "foreign")
-	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
 	c.WantOutput(nd, 0, "", "operator", "archive", "enable", folder)
 	c.WantOutput(nd, 1, "location is empty", "operator", "archive", "restore", "-end", "")
-	theirs := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	theirs := e2etest.UnsealKeysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	other.Write("sys/policies/acl/theirs", map[string]any{"policy": `path "x" { capabilities = ["read"] }`})
 	other.WantOutput(other.Nodes[0], 0, "", "operator", "archive", "enable", foreign)
 	other.Kill()
@@ -173,7 +174,7 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	c.WantOutput(nd, 0, "the key has changed nothing", "operator", "unseal", theirs[0])
 	c.WantOutput(nd, 0, "", "operator", "rotate-seal-key")
 	later := c.Create(nd, c.Root, nil)
-	c.awaitShipped()
+	c.AwaitShipped()
 	c.Kill()
 
 	heir := startHeir(t)
@@ -187,7 +188,7 @@ func TestRetiredUnsealKeysOpenTheirSnapshotButNotTheArchive(t *testing.T) {
 	dir := t.TempDir()
 	a, b := start(t, 1), start(t, 1)
 	atA, atB, folder, backup := a.Nodes[0], b.Nodes[0], filepath.Join(dir, "archive"), filepath.Join(dir, "backup")
-	retired := keysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	retired := e2etest.UnsealKeysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
 	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	adopt := func(code int, output string) {
 		b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
@@ -195,7 +196,7 @@ func TestRetiredUnsealKeysOpenTheirSnapshotButNotTheArchive(t *testing.T) {
 		b.WantOutput(atB, code, output, "operator", "unseal", retired[0])
 	}
 	adopt(0, "")
-	keys := keysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
 	a.WantOutput(atA, 0, "", "operator", "rotate-seal-key")
 	a.WantOutput(atA, 0, "", "operator", "archive", "enable", folder)
 	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
@@ -218,7 +219,7 @@ func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T
 	store := s3test.Start(t)
 	c, _ := startSealed(t, 1)
 	nd := c.Nodes[0]
-	old := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1", "-lost-keys"))
+	old := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1", "-lost-keys"))
 	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	next, verify := c.startVerification(old[0])
 	store.RefusedUploads.Store(new("-unseal-"))
@@ -244,7 +245,7 @@ func TestTakeOverReplacesAVanishedArchive(t *testing.T) {
 	t.Parallel()
 	c, folder := start(t, 1), filepath.Join(t.TempDir(), "archive")
 	nd := c.Nodes[0]
-	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
 	c.WantOutput(nd, 0, "", "operator", "archive", "enable", folder)
 	if err := os.Rename(folder, folder+".lost"); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/transittest"
 )
 
@@ -32,7 +33,7 @@ func testBackupAroundARotation(t *testing.T, block string, env ...string) {
 	for _, nd := range c.Nodes {
 		nd.Env = env
 	}
-	unsealKeys := keysIn(c.WantOutput(c.Nodes[1], 0, "open a snapshot", "operator", "rekey"))
+	unsealKeys := e2etest.UnsealKeysIn(c.WantOutput(c.Nodes[1], 0, "open a snapshot", "operator", "rekey"))
 	c.WantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	before := c.takeBackup()
 	c.rotateSealKey(c.Nodes[0], 0, "Seal Key ID")
@@ -174,7 +175,7 @@ func TestFailingSealShowsWhileTheNodeServes(t *testing.T) {
 func TestKeysThatAreMadeDuringARestoreStayValid(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
-	oldKeys := keysIn(c.WantOutput(c.Nodes[0], 0, "", "operator", "rekey"))
+	oldKeys := e2etest.UnsealKeysIn(c.WantOutput(c.Nodes[0], 0, "", "operator", "rekey"))
 	c.WantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	first := c.takeBackup()
 
@@ -182,7 +183,7 @@ func TestKeysThatAreMadeDuringARestoreStayValid(t *testing.T) {
 	nd := next.Nodes[0]
 	next.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", first.file)
 	next.Root = c.Root
-	newKeys := keysIn(next.WantOutput(nd, 0, "need those keys too", "operator", "rekey"))
+	newKeys := e2etest.UnsealKeysIn(next.WantOutput(nd, 0, "need those keys too", "operator", "rekey"))
 	next.WantOutput(nd, 0, "need those keys too", "operator", "raft", "snapshot", "save", file)
 	next.WantOutput(nd, 0, "restored secrets need 3 unseal keys", "operator", "raft", "snapshot", "inspect", file)
 	next.unseal(nd, oldKeys[:3]...)

@@ -38,7 +38,7 @@ func startMigrated(t *testing.T, n int) (c *cluster, keys []string, names map[st
 	names = c.storeNames()
 	c.awaitSnapshots()
 	first := c.Nodes[0]
-	keys = keysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	keys = e2etest.UnsealKeysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	c.restartWithShortLog(first, shamirBlock)
 	c.wantKeptSecret()
 	for _, key := range keys[:2] {
@@ -178,7 +178,7 @@ func TestMigrationRefusesALogThatItCannotReplace(t *testing.T) {
 	c := start(t, 1)
 	nd := c.Nodes[0]
 	c.storeKeptSecret()
-	keys := keysIn(c.WantOutput(nd, 0, "Any 1 of", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "Any 1 of", "operator", "rekey", "-key-shares=1"))
 	nd.Kill()
 	wal := filepath.Join(nd.Data(), "wal")
 	if err := errors.Join(os.Rename(wal, wal+"2"), os.Symlink("wal2", wal)); err != nil {

@@ -60,7 +60,7 @@ func TestUnsealKeysLeadBackFromAnotherSeal(t *testing.T) {
 	c.awaitLog(nd, "the configuration has no seal block")
 	c.restartWithSeal(nd, foreignSeal)
 	c.awaitSealStatus("static, done; former seals: shamir")
-	keys := keysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	c.Await("only the new keys are a former seal", func() bool {
 		key, err := shamir.Parse(keys[0])
 		sets := pki.SealedFile(nd.Data()).UnsealKeysEnvelope().KeySets()
@@ -104,7 +104,7 @@ func TestUnsealKeysLeadBackToNoSeal(t *testing.T) {
 	c := start(t, 1)
 	nd := c.Nodes[0]
 	c.storeKeptSecret()
-	keys := keysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	c.restartWithSeal(nd, foreignSeal)
 	c.awaitSealStatus("static, done")
 	c.restartWithSeal(nd, "")

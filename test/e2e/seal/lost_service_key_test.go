@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/transittest"
 )
 
@@ -37,7 +38,7 @@ func TestRewrapLeavesALostKeyVersion(t *testing.T) {
 func TestRecoveryKeysRestoreUnderAnotherKeyOfTheService(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, transittest.Start(t).Block(false))
-	keys := keysIn(c.WantOutput(c.Nodes[0], 0, "", "operator", "rekey"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(c.Nodes[0], 0, "", "operator", "rekey"))
 	c.WantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	backup, keyless := c.takeBackup(), filepath.Join(t.TempDir(), "keyless.snap")
 	c.WantOutput(c.Nodes[0], 0, "", "operator", "rekey", "-remove")

@@ -284,7 +284,7 @@ func TestRekeyWithAStoppedFollower(t *testing.T) {
 	c.restartSealed(keys, stopped)
 	c.AwaitVoters(3)
 
-	keys = keysIn(c.WantOutput(stopped, 0, "unseal a node after each start", "operator", "rekey", "-lost-keys",
+	keys = e2etest.UnsealKeysIn(c.WantOutput(stopped, 0, "unseal a node after each start", "operator", "rekey", "-lost-keys",
 		"-key-shares=2"))
 	c.awaitOnlyKeys(keys)
 	c.restartSealed(keys, c.Nodes...)
@@ -317,7 +317,7 @@ func TestRekeyAfterARestore(t *testing.T) {
 	c.Root = old.Root
 	c.WantOutput(nd, 2, "-lost-keys", "operator", "rekey", "-field=n")
 
-	keys := keysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-lost-keys", "-key-shares=2"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-lost-keys", "-key-shares=2"))
 	c.restartSealed(keys, nd)
 	c.awaitOnlyKeys(keys)
 	c.unseal(nd, snapshotKeys[:2]...)

@@ -25,8 +25,8 @@ func TestRunbooks(t *testing.T) {
 	}
 	a.Restart(a.Nodes...)
 	a.Initialize()
-	keysOfA := keysIn(a.WantOutput(survivor, 0, "", "operator", "rekey"))
-	keysOfB := keysIn(b.WantOutput(b.Nodes[0], 0, "", "operator", "rekey"))
+	keysOfA := e2etest.UnsealKeysIn(a.WantOutput(survivor, 0, "", "operator", "rekey"))
+	keysOfB := e2etest.UnsealKeysIn(b.WantOutput(b.Nodes[0], 0, "", "operator", "rekey"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[:3]}))
 	a.SwitchToAdministrator()
@@ -93,7 +93,7 @@ func TestRunbooks(t *testing.T) {
 	wantWaiting() // the survivor alone is a healthy cluster
 
 	// A lost site.
-	a.awaitShipped()
+	a.AwaitShipped()
 	a.Kill()
 	p.RunChecked(p.Example("VAULT_TOKEN=$root_of_b"))
 	wantService(200, b)

@@ -110,7 +110,7 @@ func TestShamirRunbook(t *testing.T) {
 	c.WantOutput(first, 2, "you must keep the keys", "operator", "init", "-field=root_token")
 	c.WantOutput(first, 1, "want unseal_keys_b64", "operator", "init", "-field=recovery_keys_b64")
 	out := c.WantOutput(first, 0, "unseal a node after each start", "operator", "init")
-	keys := keysIn(out)
+	keys := e2etest.UnsealKeysIn(out)
 	c.Root = strings.Fields(out)[3]
 	c.WantOutput(first, 2, "0/3", "status")
 	c.WantOutput(first, 2, "already initialized", "operator", "init")
@@ -170,7 +170,7 @@ func TestShamirMigration(t *testing.T) {
 	nd := c.Nodes[0]
 	c.storeKeptSecret()
 	c.WantOutput(nd, 2, "cannot be sealed", "operator", "seal")
-	keys := keysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	restartWith := func(blocks string) {
 		nd.Kill()
 		c.configureSeal(nd, blocks)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/s3test"
 	"github.com/tokengrove/grove/test/transittest"
 )
@@ -12,10 +13,10 @@ import (
 // startSites returns a primary and its standby, each with one node.
 func startSites(t *testing.T) (store *s3test.Server, a, b *cluster) {
 	store, a, b = s3test.Start(t), start(t, 1), startHeir(t)
-	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
-	a.awaitShipped()
+	a.AwaitShipped()
 	return store, a, b
 }
 
@@ -118,7 +119,7 @@ func TestAStandbyThatHasRestoredASnapshotRevokesItsRootTokensToo(t *testing.T) {
 	t.Parallel()
 	store, a, b := s3test.Start(t), start(t, 1), startHeir(t)
 	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	leaked := b.Create(atB, b.Root, map[string]any{"no_parent": true})
 	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
@@ -132,9 +133,9 @@ func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *t
 	t.Parallel()
 	store, primary, standby := s3test.Start(t), start(t, 1), start(t, 1)
 	atPrimary, atStandby, backup := primary.Nodes[0], standby.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	standbyKeys := keysIn(standby.WantOutput(atStandby, 0, "", "operator", "rekey", "-key-shares=1"))
+	standbyKeys := e2etest.UnsealKeysIn(standby.WantOutput(atStandby, 0, "", "operator", "rekey", "-key-shares=1"))
 	standby.WantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
-	keys := keysIn(primary.WantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(primary.WantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1"))
 	primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	standby.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	standby.Kill()
@@ -157,7 +158,7 @@ func TestWithoutTheArchiveAStandbyDistrustsItsEarlierRootTokens(t *testing.T) {
 	t.Parallel()
 	store, primary, standby := s3test.Start(t), start(t, 1), startHeir(t)
 	atStandby, config := standby.Nodes[0], archiveRoutes+"config"
-	keys := keysIn(primary.WantOutput(primary.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(primary.WantOutput(primary.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	primary.Write(config, s3Archive(store, map[string]any{}))
 	r := standby.Expect(200, atStandby, "POST", standbyRoutes+"follow", standby.Root, s3Archive(store, map[string]any{"unseal_keys": keys}))
 	if !strings.Contains(r.Raw, "generate-root") {
@@ -217,7 +218,7 @@ func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.
 	for _, fate := range []string{"kept", "locked", "reused"} {
 		roots[fate] = old.Create(atOld, old.Root, map[string]any{"id": "root-" + fate, "meta": map[string]any{"fate": fate}})
 	}
-	keys := keysIn(old.WantOutput(atOld, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(old.WantOutput(atOld, 0, "", "operator", "rekey", "-key-shares=1"))
 	old.WantOutput(atOld, 0, "", "operator", "raft", "snapshot", "save", backup)
 	primary.WantOutput(primary.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	primary.Root = old.Root

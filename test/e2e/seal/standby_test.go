@@ -1,12 +1,9 @@
 package seal
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,42 +46,17 @@ func (c *cluster) awaitArchive(field, text string) {
 	})
 }
 
-// awaitShipped waits until the archive has all writes.
-func (c *cluster) awaitShipped() {
-	c.T.Helper()
-	c.Await("the archive", func() bool {
-		status := c.Expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
-		return dataField(status, "lag_seconds") == "0" && dataField(status, "timeline") != "0"
-	})
-}
-
 // issueAndAwaitShipped returns a new token that needs no log entry, when the archive covers it.
 func (c *cluster) issueAndAwaitShipped(issue func() string) string {
 	c.T.Helper()
 	lastIndex := func() string {
 		return dataField(c.Expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil), "last_index")
 	}
-	c.awaitShipped()
+	c.AwaitShipped()
 	before, token := lastIndex(), issue()
 	c.Await("an entry after the token", func() bool { return lastIndex() != before })
-	c.awaitShipped()
+	c.AwaitShipped()
 	return token
-}
-
-// copyArchive returns a copy for a standby, whose claim thus never reaches the primary. The copying starts
-// again if the running primary renames a file meanwhile.
-func copyArchive(t *testing.T, original string) (copied string) {
-	t.Helper()
-	var err error
-	poll.Until(t, "a copy of the archive", func() bool {
-		copied = t.TempDir()
-		err = os.CopyFS(copied, os.DirFS(original))
-		return !errors.Is(err, fs.ErrNotExist)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return copied
 }
 
 // openEventStream returns the body of a stream that has begun. It fails after the patience of the tests.
@@ -104,8 +76,8 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	t.Parallel()
 	store, a, b := s3test.Start(t), start(t, 1), start(t, 2)
 	atA, atB := a.Nodes[0], b.Nodes[1]
-	keysOfA := keysIn(a.WantOutput(atA, 0, "open a snapshot", "operator", "rekey"))
-	keysOfB := keysIn(b.WantOutput(atB, 0, "open a snapshot", "operator", "rekey"))
+	keysOfA := e2etest.UnsealKeysIn(a.WantOutput(atA, 0, "open a snapshot", "operator", "rekey"))
+	keysOfB := e2etest.UnsealKeysIn(b.WantOutput(atB, 0, "open a snapshot", "operator", "rekey"))
 	a.WantOutput(atA, 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	a.Write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
 	admin := a.Create(atA, a.Root, map[string]any{"policies": []string{"admin"}})
@@ -126,7 +98,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	// A rotation locks the standby out until it gets keys again.
 	a.WantOutput(atA, 0, "", "operator", "rotate-seal-key")
 	a.WantOutput(atA, 0, "", "kv", "put", "secret/first", "value=first")
-	a.awaitShipped()
+	a.AwaitShipped()
 	b.awaitArchive("error", "no known key opens it")
 	b.Expect(403, atB, "POST", standbyRoutes+"promote", b.Root, nil)
 	b.Expect(400, atB, "POST", standbyRoutes+"promote", b.newRoot(), nil)
@@ -144,7 +116,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	b.Expect(403, atB, "GET", "auth/token/lookup-self", lost, nil)
 	b.WantOutput(atB, 0, "", "kv", "put", "secret/second", "value=second")
 	b.Write("auth/token/revoke", map[string]any{"token": secondRoot})
-	b.awaitShipped()
+	b.AwaitShipped()
 
 	// The old site returns while the store is down, and again after it has seen the claim.
 	for _, want := range []string{"until it has read", "was replaced"} {
@@ -196,7 +168,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	a.WantOutput(atA, 0, "nothing", "operator", "standby", "promote")
 	a.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
 	a.Expect(403, atA, "GET", "auth/token/lookup-self", lost, nil)
-	a.awaitShipped()
+	a.AwaitShipped()
 	a.Kill()
 	b.Kill()
 
@@ -245,9 +217,9 @@ func TestStandbyGuide(t *testing.T) {
 	p := a.OpenPage("docs/standby.md", "example-archive", store.Bucket, "eu-central-1", "us-east-1",
 		"https://grove.a.example.com:8200", a.Nodes[0].URL, "https://grove.b.example.com:8200", b.Nodes[0].URL)
 	p.Env = append(append(p.Env, store.Environment()...), "root_of_a="+a.Root, "root_of_b="+b.Root)
-	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
+	keys := e2etest.UnsealKeysIn(a.WantOutput(a.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
 	p.WriteFile("keys-of-a.txt", strings.Join(keys[:3], "\n"))
-	keys = keysIn(b.WantOutput(b.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
+	keys = e2etest.UnsealKeysIn(b.WantOutput(b.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
 	p.WriteFile("keys-of-b.txt", strings.Join(keys[:3], "\n"))
 	p.Follow()
 }
@@ -255,7 +227,7 @@ func TestStandbyGuide(t *testing.T) {
 func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	t.Parallel()
 	store, a, b := s3test.Start(t), start(t, 1), start(t, 1)
-	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.WantOutput(b.Nodes[0], 0, "", "operator", "rekey")
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
@@ -294,12 +266,12 @@ func TestAStandbyReplacesAdoptedKeysBeforeItsPromotion(t *testing.T) {
 	t.Parallel()
 	store, a, b, other := s3test.Start(t), start(t, 1), start(t, 1), start(t, 1)
 	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	adopted := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	adopted := e2etest.UnsealKeysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	other.WantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	b.Root = other.Root
 	b.WantOutput(atB, 0, "", "operator", "unseal", adopted[0])
-	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	for _, command := range []string{"rekey", "rotate-seal-key"} {
@@ -347,7 +319,7 @@ func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.
 	b.Root = b.newRoot()
 	b.Write(standbyRoutes+"promote", map[string]any{"force": true})
 	b.Root = a.Root
-	b.awaitShipped()
+	b.AwaitShipped()
 	r := a.Expect(200, a.Nodes[0], "POST", standbyRoutes+"follow", a.Root, s3Archive(store, map[string]any{}))
 	if !strings.Contains(r.Raw, "LACKS THE WRITES") {
 		t.Errorf("got %s, want a warning of the writes without an archive", r.Raw)
@@ -357,7 +329,7 @@ func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.
 func TestALostClusterReturnsFromAStoreWithoutConditionalWrites(t *testing.T) {
 	t.Parallel()
 	store, lost, heir := s3test.Start(t), start(t, 1), startHeir(t)
-	keys := keysIn(lost.WantOutput(lost.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(lost.WantOutput(lost.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	lost.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	lost.Kill()
 	store.Unconditional.Store(true)
@@ -401,13 +373,13 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	a, b := start(t, 1), startHeir(t)
 	atA, atB := a.Nodes[0], b.Nodes[0]
 	backup, original := filepath.Join(t.TempDir(), "backup"), t.TempDir()
-	keys := keysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := e2etest.UnsealKeysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
 	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	a.WantOutput(atA, 0, "", "operator", "archive", "enable", original)
 	before, moment := a.issueAndAwaitShipped(a.batchToken), time.Now().UTC().Format(time.RFC3339Nano)
 	a.Create(atA, a.Root, nil)
 	last := a.issueAndAwaitShipped(a.batchToken)
-	copied := copyArchive(t, original)
+	copied := e2etest.CopyArchive(t, original)
 	after := a.batchToken() // equals a token from after the promotion, if the clock of the primary is behind
 	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "unseal_keys": keys})
 	b.Write(standbyRoutes+"promote", nil)
@@ -440,7 +412,7 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.WantOutput(atB, 0, "", "operator", "archive", "enable", original)
 	second := b.issueAndAwaitShipped(b.batchToken)
-	copied := copyArchive(t, original)
+	copied := e2etest.CopyArchive(t, original)
 	a.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "force": true})
 	a.Write(standbyRoutes+"promote", nil)
 	late := b.batchToken()
@@ -477,7 +449,7 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 	for _, token := range []string{batch, stored} {
 		before[token] = a.issueAndAwaitShipped(func() string { return signedAt(a, token) })
 	}
-	copied := copyArchive(t, original)
+	copied := e2etest.CopyArchive(t, original)
 	after := map[string]string{stored: signedAt(a, stored), batch: signedAt(a, batch)}
 	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied})
 	b.Write(standbyRoutes+"promote", nil)

@@ -17,7 +17,6 @@ import (
 var (
 	clusterKeyLine = regexp.MustCompile(`(?m)^cluster_key .*\n`)
 	retryJoinBlock = regexp.MustCompile(`(?s)retry_join \{.*?\}`)
-	printedKey     = regexp.MustCompile(`(?m)^Unseal Key \d+: (\S+)$`)
 )
 
 // startLikeVault starts a node with the options of Vault's manual for Raft storage: no cluster key,
@@ -37,14 +36,6 @@ func (c *cluster) startLikeVault(nd *grovetest.Node, retryJoin bool, blocks stri
 	}
 	c.Restart(nd)
 	c.AwaitStatus(200, nd, "GET", "sys/grove/cluster", "", nil)
-}
-
-// keysIn returns the unseal keys in the output of a command.
-func keysIn(output string) (keys []string) {
-	for _, match := range printedKey.FindAllStringSubmatch(output, -1) {
-		keys = append(keys, match[1])
-	}
-	return keys
 }
 
 // wantSealStatus checks fields of sys/seal-status. That route answers from the node's replica, which may lack
@@ -77,7 +68,7 @@ func TestRunbookWithUnsealKeys(t *testing.T) {
 	}
 	c.WantOutput(first, 2, "secret_threshold is 3: want 1 to 2", "operator", "init", "-key-shares=2", "-key-threshold=3")
 	out := c.WantOutput(first, 0, "They do not\nencrypt the disk", "operator", "init")
-	keys := keysIn(out)
+	keys := e2etest.UnsealKeysIn(out)
 	if len(keys) != 5 {
 		t.Fatalf("got %q, want five keys", out)
 	}
@@ -130,7 +121,7 @@ func TestRaftJoinAndRekey(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit.log")
 	c.WantOutput(first, 0, "Success", "audit", "enable", "file", "file_path="+audit)
 	c.Expect(403, first, "PUT", "sys/grove/unseal-keys", "", map[string]any{"secret_shares": 1})
-	old := keysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=2"))
+	old := e2etest.UnsealKeysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=2"))
 	c.awaitLog(second, "waits for the unseal keys")
 	c.Await("raft join is not busy", func() bool {
 		out, code := c.Operate(second, "operator", "raft", "join", first.URL)
@@ -139,7 +130,7 @@ func TestRaftJoinAndRekey(t *testing.T) {
 	c.WantOutput(second, 2, "already initialized", "operator", "init")
 	c.unseal(second, old[0])
 
-	keys := keysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	keys := e2etest.UnsealKeysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	if r, err := e2etest.Call(second, "PUT", "sys/unseal", "", map[string]any{"key": old[1]}); err != nil || r.Status < 400 {
 		t.Fatalf("replaced keys: got %v %s, want a refusal", err, r.Raw)
 	}
