@@ -524,6 +524,7 @@ var accesses = []access{
 	{"GET identity/oidc/provider/default/check", ``, 400, 400, 400},
 	{"GET identity/oidc/provider/default/authorize", ``, 403, 400, 400},
 	{"POST identity/oidc/provider/default/authorize", ``, 403, 400, 400},
+	{"POST identity/oidc/provider/default/register", `{}`, 400, 400, 400},
 	{"POST identity/oidc/provider/default/token", ``, 400, 400, 400},
 	{"GET identity/oidc/provider/default/userinfo", ``, 401, 401, 401},
 	{"POST identity/oidc/provider/default/userinfo", ``, 401, 401, 401},

@@ -1,6 +1,7 @@
 package oauthapi
 
 import (
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -31,6 +32,16 @@ func servedURI(rq *request.Context, server, rec *token.Record) string {
 		return r.URI
 	}
 	return ""
+}
+
+// setClientID adds the ID of the client that has obtained an access token.
+func setClientID(rq *request.Context, claims map[string]any, access token.Access) {
+	if access.Kind == "" {
+		return
+	}
+	if c, _ := idtoken.LoadClient(rq.Scope().Settings(), access.Client); c != nil {
+		claims["client_id"] = c.ID
+	}
 }
 
 // servedURI returns request.Exchange.Resource for the subject and the actor of an exchange.

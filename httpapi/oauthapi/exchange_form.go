@@ -77,7 +77,7 @@ func parseExchange(body map[string]any, query url.Values) (*exchangeForm, error)
 	return f, err
 }
 
-// parseScope is the inverse of setScope.
+// parseScope is the inverse of scopeText.
 func parseScope(text string) ([]string, error) {
 	invalid := func(text string) error { return newError(http.StatusBadRequest, "invalid_scope", text) }
 	var names []string

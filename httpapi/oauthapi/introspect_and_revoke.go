@@ -172,6 +172,7 @@ func describe(rq *request.Context, rec *token.Record, subjects string) map[strin
 		claims["meta"] = rec.Meta
 	}
 	setOwner(claims, rq.Node.VouchedOwner(rec))
+	setClientID(rq, claims, rec.Access())
 	if limits := rq.Node.ShownLimits(rec); limits != nil {
 		claims["limits"] = limits
 	}

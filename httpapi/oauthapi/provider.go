@@ -2,6 +2,7 @@ package oauthapi
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm/token"
@@ -18,13 +19,17 @@ const (
 
 func (a *api) providerRoutes() []request.Route {
 	return slices.Concat(a.providerSettingRoutes(), a.clientRoutes(), a.providerDiscoveryRoutes(), a.authorizeRoutes(),
-		[]request.Route{a.codeRoute(), userInfoRoute()})
+		[]request.Route{a.codeRoute(), a.registrationRoute(), userInfoRoute()})
 }
 
 // ServesApplications reports whether rt is an endpoint that the applications of a provider call with
 // credentials of their own. Its handler needs a read barrier before it. rt may be nil.
 func ServesApplications(rt *request.Route) bool {
-	return rt != nil && (rt.Path == providerRoute+tokenSuffix || rt.Path == providerRoute+userInfoSuffix)
+	if rt == nil {
+		return false
+	}
+	suffix, _ := strings.CutPrefix(rt.Path, providerRoute)
+	return suffix == tokenSuffix || suffix == userInfoSuffix || suffix == registrationSuffix
 }
 
 // provider is an idtoken.Provider with its address.

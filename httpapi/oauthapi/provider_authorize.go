@@ -40,7 +40,7 @@ func (a *api) authorizeRoutes() []request.Route {
 		"nonce": engine.Text, "max_age": engine.Text, "prompt": engine.Text, "resource": engine.Text,
 		"code_challenge": engine.Text, "code_challenge_method": engine.Text,
 		"request": engine.Text, "request_uri": engine.Text,
-	})
+	}).With(approvalFields)
 	authorize := request.Write(fields, a.authorize)
 	authorize.BarrierFirst = true // a lagging replica could send a code to a redirect URI that was removed
 	check := publicDocument(providerRoute+"/check", a.checkClient)
@@ -48,7 +48,7 @@ func (a *api) authorizeRoutes() []request.Route {
 	return []request.Route{check, {
 		Path: providerRoute + "/authorize", Ops: request.Ops{acl.Read: authorize, acl.Update: authorize},
 		SingleFields: slices.Sorted(maps.Keys(fields)),
-		PlainFields:  []string{"client_id", "redirect_uri", "scope", "resource"},
+		PlainFields:  []string{"client_id", "redirect_uri", "scope", "resource", approvedScope, approvedUntil},
 	}}
 }
 
@@ -61,6 +61,7 @@ type grant struct {
 	Nonce       string    `json:"nonce,omitempty"`
 	Scopes      []string  `json:"scopes,omitempty"`    // of the provider, without openid
 	AuthTime    bool      `json:"auth_time,omitempty"` // the ID token states the time of the login
+	Consent     *consent  `json:"consent,omitempty"`   // nil for a sign-in
 }
 
 // authorization is an authorization request whose provider, client and redirect URI are verified.
@@ -137,6 +138,9 @@ func (z *authorization) respond(parameters map[string]string) (*wire.Response, e
 	if g.AuthTime, err = z.checkLoginAge(); err != nil {
 		return nil, err
 	}
+	if z.rq.Fields.Text("resource") != "" {
+		return z.askForConsent(g, parameters)
+	}
 	if err := z.keepSubject(); err != nil {
 		return nil, err
 	}
@@ -161,10 +165,8 @@ func (z *authorization) parseGrant() (*grant, error) {
 		return nil, badRequest("unsupported_response_type", "response_type must be code")
 	case cmp.Or(f.Text("response_mode"), "query") != "query":
 		return nil, badRequest("invalid_request", "response_mode must be query")
-	case f.Text("resource") != "":
-		return nil, badRequest("invalid_target", "resource is not supported")
-	case !slices.Contains(scopes, idtoken.OpenIDScope):
-		return nil, badRequest("invalid_request", "scope must contain openid")
+	case f.Text("resource") == "" && !slices.Contains(scopes, idtoken.OpenIDScope):
+		return nil, badRequest("invalid_request", "scope must contain openid, unless the request names a resource")
 	case len(f.Text("nonce")) > maxNonce:
 		return nil, badRequest("invalid_request", "nonce must have at most %d bytes", maxNonce)
 	}

@@ -225,5 +225,10 @@ func warnOfDefaultIssuer(rq *request.Context, settings setting.Table, c *idtoken
 }
 
 func deleteClient(rq *request.Context) (*wire.Response, error) {
-	return nil, rq.PutSetting(idtoken.ClientPrefix+rq.Fields.Text("name"), nil)
+	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
+	if resources := resourcesOfClient(settings, name); len(resources) > 0 {
+		return nil, apierror.BadRequest("first remove the client from these resources, which stops its consents: %s",
+			request.ListNames(resources))
+	}
+	return nil, rq.PutSetting(idtoken.ClientPrefix+name, nil, settings.Read(request.ResourcePrefix))
 }

@@ -13,7 +13,7 @@ import (
 const authorizePagePath = "/ui/vault/identity/" + idtoken.ProviderPrefix
 
 func (a *api) providerDiscoveryRoutes() []request.Route {
-	described := request.With(publishedProvider, providerMetadata)
+	described := request.With(publishedProvider, a.providerMetadata)
 	return []request.Route{
 		publicDocument(providerRoute+"/.well-known/keys", request.With(publishedProvider, a.providerKeys)),
 		publicDocument(providerRoute+"/.well-known/openid-configuration", described),
@@ -42,13 +42,18 @@ func (a *api) providerKeys(rq *request.Context, p *provider) (*wire.Response, er
 }
 
 // providerMetadata describes a provider, both for RFC 8414 and for OpenID Connect discovery.
-func providerMetadata(_ *request.Context, p *provider) (*wire.Response, error) {
+func (a *api) providerMetadata(rq *request.Context, p *provider) (*wire.Response, error) {
+	clients, err := a.clients.Clients(rq.Scope().Settings())
+	if err != nil {
+		return nil, err
+	}
 	return &wire.Response{MaxAge: metadataMaxAge, PlainBody: map[string]any{
 		"issuer":                 p.issuer(),
 		"jwks_uri":               p.issuer() + "/.well-known/keys",
 		"authorization_endpoint": p.base + authorizePagePath + p.name + "/authorize",
 		"token_endpoint":         p.issuer() + tokenSuffix,
 		"userinfo_endpoint":      p.issuer() + userInfoSuffix,
+		"registration_endpoint":  p.issuer() + registrationSuffix,
 
 		"scopes_supported":         append(p.Scopes, idtoken.OpenIDScope),
 		"claims_supported":         []string{},
@@ -64,5 +69,6 @@ func providerMetadata(_ *request.Context, p *provider) (*wire.Response, error) {
 		"request_uri_parameter_supported":       false,
 
 		"authorization_response_iss_parameter_supported": true,
+		"client_id_metadata_document_supported":          hasMetadataClient(clients, p),
 	}}, nil
 }

@@ -141,10 +141,12 @@ func (r *redemption) run() (*wire.Response, error) {
 		return nil, err
 	}
 	refusal := r.checkGrant()
-	if refusal == nil {
+	switch {
+	case refusal == nil && r.grant.Consent != nil:
+		return r.grantConsent()
+	case refusal == nil:
 		return r.signIn()
-	}
-	if apierror.IsRefusal(refusal) {
+	case apierror.IsRefusal(refusal):
 		ticket := fsm.Target{Token: codeKey(r.rq, r.code).OfTicket()}
 		return nil, cmp.Or(r.rq.Commit(&fsm.RevokeToken{Target: ticket}), refusal)
 	}
@@ -177,10 +179,8 @@ func (r *redemption) checkGrant() error {
 		return badRequest("invalid_grant", "the code is for another client or provider")
 	case g.RedirectURI != f.Text("redirect_uri") || !r.client.AllowsRedirect(g.RedirectURI):
 		return badRequest("invalid_grant", "redirect_uri differs from that of the authorization request, or was removed")
-	case f.Text("resource") != "":
-		return badRequest("invalid_target", "the code is for no resource")
 	}
-	if err := g.Challenge.verify(f.Text("code_verifier")); err != nil {
+	if err := cmp.Or(g.Challenge.verify(f.Text("code_verifier")), r.checkResource()); err != nil {
 		return err
 	}
 	return checkAssignment(r.rq, r.client, personOf(r.rq, &r.login), http.StatusBadRequest, "invalid_request")

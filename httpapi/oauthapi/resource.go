@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/approle"
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/setting"
@@ -149,10 +150,10 @@ func writeResource(rq *request.Context) (*wire.Response, error) {
 	}
 	dependencies := []string{request.ResourcePrefix}
 	for _, client := range r.Clients {
-		if value, _ := settings.Get(clientPrefix + client); value == nil {
+		if !idtoken.Exists(settings, idtoken.ClientPrefix+client) {
 			return nil, apierror.BadRequest("clients: want names from identity/oidc/client, and %.256q is none", client)
 		}
-		dependencies = append(dependencies, clientPrefix+client)
+		dependencies = append(dependencies, idtoken.ClientPrefix+client)
 	}
 	for _, missing := range rq.Scope().MissingPolicies(r.Policies, rq.State.Now) {
 		rq.Warn("Policy %q does not exist", missing)
@@ -220,5 +221,3 @@ func setAppRole(rq *request.Context, r *request.Resource) error {
 func deleteResource(rq *request.Context) (*wire.Response, error) {
 	return nil, rq.PutSetting(request.ResourcePrefix+rq.Fields.Text("name"), nil)
 }
-
-const clientPrefix = "oidc/client/"

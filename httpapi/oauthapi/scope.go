@@ -13,14 +13,18 @@ import (
 // becoming two scopes. Without policies the member is omitted, because a scope is never empty
 // (RFC 6749, 3.3).
 func setScope(body map[string]any, policies []string) {
-	if len(policies) == 0 {
-		return
+	if len(policies) > 0 {
+		body["scope"] = scopeText(policies)
 	}
+}
+
+// scopeText is the inverse of parseScope.
+func scopeText(policies []string) string {
 	scopes := make([]string, len(policies))
 	for i, name := range policies {
 		scopes[i] = strings.ReplaceAll(url.PathEscape(name), "%2F", "/")
 	}
-	body["scope"] = strings.Join(scopes, " ")
+	return strings.Join(scopes, " ")
 }
 
 // requiredScopes returns the scopes in the body and in the query of an introspection. Many gateways

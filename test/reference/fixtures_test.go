@@ -37,6 +37,7 @@ var fixtures = map[string]func(*lab){
 	"customers":      prepareCustomers,
 	"approvals":      prepareApprovals,
 	"provider":       prepareProvider,
+	"consent":        prepareConsent,
 	"budgets":        prepareBudgets,
 	"engine-ssh":     prepareSSH,
 	"certificates":   prepareCertificates,

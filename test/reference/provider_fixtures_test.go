@@ -18,3 +18,13 @@ func prepareProvider(l *lab) {
 	l.values["<code>"] = func() string { return l.last[provider+"authorize"].at("code") }
 	l.values["<access token>"] = func() string { return l.last[provider+"token"].at("access_token") }
 }
+
+// prepareConsent registers the client of the resource.
+func prepareConsent(l *lab) {
+	l.asRoot("POST identity/oidc/key/agents", object{"algorithm": "EdDSA", "allowed_client_ids": "*"})
+	l.undo("DELETE identity/oidc/key/agents", nil)
+	l.asRoot("POST identity/oidc/client/assistant", object{
+		"client_type": "public", "client_id": "assistant", "key": "agents", "redirect_uris": "http://127.0.0.1/callback",
+	})
+	l.undo("DELETE identity/oidc/client/assistant", nil)
+}

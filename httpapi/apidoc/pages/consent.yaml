@@ -25,7 +25,7 @@ routes:
     status: 204
     errors:
       400: A client or the role does not exist, or another resource has the URI.
-    example: {uri: "https://notes.example.com/mcp", policies: [web]}
+    example: {uri: "https://notes.example.com/mcp", clients: [assistant], policies: [web]}
 
   - route: GET sys/grove/oauth2/resources/{name}
     summary: Reads a resource.
@@ -38,6 +38,26 @@ routes:
     data:
       keys: (list of string) The names.
       key_info: (any) The parameters of each resource, by its name.
+
+  - route: POST identity/oidc/provider/{name}/register
+    summary: Finds the client of a program that insists on dynamic registration (RFC 7591).
+    description: It stores nothing. The result is the first public client, by name, that has all the redirect
+      URIs, that a resource lists and that the provider allows. Other parameters are ignored.
+    parameters:
+      name: (example default) The name of the provider.
+      redirect_uris: (required) The redirect URIs of the program, at most 64. The port of a loopback address
+        may differ from the registered one.
+    status: 201
+    plain:
+      client_id: (string) The ID of the client.
+      client_name: (string) Its name.
+      redirect_uris: (list of string) The URIs of the request.
+      token_endpoint_auth_method: (string) It is always `none`.
+      grant_types: (list of string) It has only `authorization_code`.
+      response_types: (list of string) It has only `code`.
+    errors:
+      400: With `invalid_redirect_uri`, no such client is registered.
+    example: {redirect_uris: ["http://127.0.0.1:33418/callback"]}
 
   - route: DELETE sys/grove/oauth2/resources/{name}
     summary: Deletes a resource.

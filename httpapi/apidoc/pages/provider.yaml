@@ -139,6 +139,8 @@ routes:
   - route: DELETE identity/oidc/client/{name}
     like: POST identity/oidc/client/{name}
     summary: Deletes a client. Its codes and access tokens are refused from then on.
+    errors:
+      400: A [resource](consent.md) lists the client.
 
   - route: GET identity/oidc/provider/{name}/.well-known/openid-configuration
     summary: Describes a provider for OpenID Connect discovery.
@@ -150,6 +152,7 @@ routes:
       authorization_endpoint: (string) The page to which applications send the browser.
       token_endpoint: (string) The address at which they redeem a code.
       userinfo_endpoint: (string) The address at which they read the claims.
+      registration_endpoint: (string) The address at which a program finds its [registered client](consent.md).
       "*": (any) The supported scopes, algorithms and methods, in fields whose names end with `_supported`.
 
   - route: GET .well-known/oauth-authorization-server/v1/identity/oidc/provider/{name}
@@ -196,11 +199,18 @@ routes:
       max_age: The greatest age of the login, in seconds. The ID token then has the claim `auth_time`.
       prompt: With `login`, the login must be from the last minute. With `none`, a login that is too old
         gets the error `login_required`.
-      resource: It is refused.
+      resource: The URI of a [resource](consent.md), which asks for a consent instead of a sign-in (RFC 8707). It
+        needs `S256`. `scope` then names policies that the resource offers, by default all.
+      approved_scope: The `scope` of the consent that the person has seen and allowed, in a POST. Without it, a
+        request with a `resource` only describes the consent, and stores nothing.
+      approved_until: The `expire_time` that she has seen. The consent ends no later.
       request: It is refused.
       request_uri: It is refused.
     plain:
-      code: (string) The code.
+      code: (string; optional) The code. It is absent if a consent awaits its approval.
+      consent: (any; optional) That consent, with `client`, `client_id`, `redirect_host`, `resource`, `uri` and
+        `expire_time`. `policies` lists its rights, `scope` has them as one text, and `withheld` lists those that
+        the person lacks. `calls_grove` tells whether the resource has an AppRole.
       state: (string) The parameter `state`.
       iss: (string) The issuer (RFC 9207).
     errors:
@@ -214,7 +224,10 @@ routes:
     summary: Issues a code, with the parameters in the body.
     permission: The token must be a person's own login, and an assignment of the client must name her.
     plain:
-      code: (string) The code.
+      code: (string; optional) The code. It is absent if a consent awaits its approval.
+      consent: (any; optional) That consent, with `client`, `client_id`, `redirect_host`, `resource`, `uri` and
+        `expire_time`. `policies` lists its rights, `scope` has them as one text, and `withheld` lists those that
+        the person lacks. `calls_grove` tells whether the resource has an AppRole.
       state: (string) The parameter `state`.
       iss: (string) The issuer (RFC 9207).
     example: {client_id: <client_id>, redirect_uri: "https://wiki.example.com/callback", response_type: code,
@@ -222,8 +235,9 @@ routes:
 
   - route: POST identity/oidc/provider/{name}/token
     summary: Redeems a code for an ID token and an access token.
-    description: The access token is a child of the person's login, and opens only `userinfo`. A request that
-      does not match its code spends the code too, unless the client fails to authenticate.
+    description: The access token is a child of the person's login, and opens only `userinfo`. That of a
+      consent works only at its resource. A request that does not match its code spends the code too, unless
+      the client fails to authenticate.
     access: credentials
     body: form
     parameters:
@@ -234,12 +248,13 @@ routes:
       code_verifier: The verifier of its `code_challenge`.
       client_id: The ID of the client, unless it uses Basic authentication.
       client_secret: The secret of a confidential client, unless it uses Basic authentication.
-      resource: It is refused.
+      resource: The `resource` of the authorization request. It may be omitted.
     plain:
       access_token: (string) The access token.
       token_type: (string) It is always `Bearer`.
       expires_in: (seconds) The lifetime of the access token.
-      id_token: (string) A JWT whose subject is the ID of the person's entity, with the claims of the scopes.
+      id_token: (string; optional) A JWT whose subject is the ID of the person's entity, with the claims of the
+        scopes. A consent has none.
       scope: (string) The scopes that were granted, separated by spaces.
     errors:
       400: With `invalid_grant`, the code is unknown, used, expired or for another request, or its login has
