@@ -11,17 +11,18 @@ import (
 // exchangeMatrix states what a token exchange does with its subject and its actor. Its rows are the
 // gates that routeMatrix names for the states, and its cells are those of the token's own subrequest.
 const exchangeMatrix = `
-gate    | subject    | actor
--       | ok UB H t  | ok UB H t
-token   | 400 - A n  | 400 - A n
-address | 400 - A t  | 400 - A t
-binding | 400 - A t  | 400 - A t
-entity  | 400 - A t  | 400 - A t
-lock    | 400 - A t  | 400 - A t
-clock   | 503 - A t  | 503 - A t
-policy  | 400 UB H t | ok UB H t
-rate    | 429 - - t  | 429 - - t
-budget  | 429 - H t  | 429 - H t
+gate     | subject    | actor
+-        | ok UB H t  | ok UB H t
+token    | 400 - A n  | 400 - A n
+address  | 400 - A t  | 400 - A t
+binding  | 400 - A t  | 400 - A t
+audience | 400 - A t  | 400 - A t
+entity   | 400 - A t  | 400 - A t
+lock     | 400 - A t  | 400 - A t
+clock    | 503 - A t  | 503 - A t
+policy   | 400 UB H t | ok UB H t
+rate     | 429 - - t  | 429 - - t
+budget   | 429 - H t  | 429 - H t
 `
 
 // checkExchange sends the token as the subject of an exchange, and as its actor.

@@ -22,41 +22,45 @@ import (
 
 // routeMatrix holds for every route of the route table and of the mounts; see columnOf.
 const routeMatrix = `
-state                | gate    | caller     | oauth      | optional  | schema    | public   | status
-valid                | -       | ok UB H t  | ok UB H t  | ok - H t  | ok - H -  | ok - A n | ok - A -
-previous key         | -       | =          | =          | =         | =         | =        | =
-batch                | -       | ok B H t   | ok B H t   | =         | =         | =        | =
-missing              | token   | 403 - A n  | 401 - A n  | ok - A n  | ok - A -  | =        | =
-unknown              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-ticket               | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-expired              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-revoked              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-parent revoked       | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-batch, dead parent   | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-used up              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-replaced key         | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
-wrong address        | address | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-bound                | -       | =          | =          | =         | =         | =        | =
-bound, other key     | binding | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-batch, bound, no key | binding | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-audience             | -       | =          | =          | =         | =         | =        | =
-other audience       | -       | =          | =          | =         | =         | =        | =
-audience not named   | -       | =          | =          | =         | =         | =        | =
-entity disabled      | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-entity deleted       | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-locked               | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-locked by holder     | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-contained            | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-batch, locked parent | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-batch, contained     | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
-in doubt             | clock   | 503 - A t  | 503 - A t  | 503 - A t | 503 - A - | =        | =
-policy withdrawn     | policy  | 403 UB H t | 401 UB H t | =         | =         | =        | =
-narrowed             | policy  | 403 UB H t | 401 UB H t | =         | =         | =        | =
-over rate            | rate    | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
-empty budget         | budget  | 429 - H t  | 429 - H t  | 429 - H t | 429 - H - | =        | =
-key of a customer    | -       | =          | =          | =         | =         | =        | =
-customer over rate   | rate    | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
-customer exhausted   | budget  | 429 - H t  | 429 - H t  | 429 - H t | 429 - H - | =        | =
+state                | gate     | caller     | oauth      | optional  | schema    | public   | status
+valid                | -        | ok UB H t  | ok UB H t  | ok - H t  | ok - H -  | ok - A n | ok - A -
+previous key         | -        | =          | =          | =         | =         | =        | =
+batch                | -        | ok B H t   | ok B H t   | =         | =         | =        | =
+missing              | token    | 403 - A n  | 401 - A n  | ok - A n  | ok - A -  | =        | =
+unknown              | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+ticket               | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+expired              | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+revoked              | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+parent revoked       | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+batch, dead parent   | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+used up              | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+replaced key         | token    | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
+wrong address        | address  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+bound                | -        | =          | =          | =         | =         | =        | =
+bound, other key     | binding  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+batch, bound, no key | binding  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+audience             | -        | =          | =          | =         | =         | =        | =
+other audience       | -        | =          | =          | =         | =         | =        | =
+audience not named   | -        | =          | =          | =         | =         | =        | =
+sign-in              | audience | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+consent              | audience | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+consent, elsewhere   | audience | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+consent, withdrawn   | audience | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+entity disabled      | entity   | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+entity deleted       | entity   | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+locked               | lock     | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+locked by holder     | lock     | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+contained            | lock     | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+batch, locked parent | lock     | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+batch, contained     | lock     | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+in doubt             | clock    | 503 - A t  | 503 - A t  | 503 - A t | 503 - A - | =        | =
+policy withdrawn     | policy   | 403 UB H t | 401 UB H t | =         | =         | =        | =
+narrowed             | policy   | 403 UB H t | 401 UB H t | =         | =         | =        | =
+over rate            | rate     | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
+empty budget         | budget   | 429 - H t  | 429 - H t  | 429 - H t | 429 - H - | =        | =
+key of a customer    | -        | =          | =          | =         | =         | =        | =
+customer over rate   | rate     | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
+customer exhausted   | budget   | 429 - H t  | 429 - H t  | 429 - H t | 429 - H - | =        | =
 `
 
 // entranceMatrix holds for the entrances that are not one route each; see otherEntrances. The last
@@ -82,6 +86,10 @@ batch, bound, no key | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - 
 audience             | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
 other audience       | 401 - A t | 401 - A t | 401 - A t | =          | =          | =         | no - - -   | no - - -  | =         | =
 audience not named   | 401 - A t | 401 - A t | 401 - A t | =          | =          | =         | no - - -   | no - - -  | =         | =
+sign-in              | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | .         | no - - -  | 404 - - -
+consent              | ok - H t  | ok - H t  | ok - H t  | 403 - A t  | 403 - A t  | 403 - - - | =          | .         | no - - -  | 404 - - -
+consent, elsewhere   | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | .         | no - - -  | 404 - - -
+consent, withdrawn   | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | .         | no - - -  | 404 - - -
 entity disabled      | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 entity deleted       | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 locked               | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -

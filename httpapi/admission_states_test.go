@@ -68,6 +68,10 @@ var tokenStates = map[string]tokenState{
 	"audience":             {fields: obj{"audience": "shop"}, enter: func(s *matrixServer) { s.nameAudience("shop") }},
 	"other audience":       {fields: obj{"audience": "shop"}, enter: func(s *matrixServer) { s.nameAudience("billing") }},
 	"audience not named":   {fields: obj{"audience": "shop"}},
+	"sign-in":              {enter: (*matrixServer).presentSignIn},
+	"consent":              {enter: func(s *matrixServer) { s.presentConsent(apitest.ResourceURI) }},
+	"consent, elsewhere":   {enter: func(s *matrixServer) { s.presentConsent("shop") }},
+	"consent, withdrawn":   {enter: (*matrixServer).presentChildOfWithdrawnConsent},
 	"entity disabled":      {enter: func(s *matrixServer) { s.Post(rootID, s.entityPath, obj{"disabled": true}).Want(204) }},
 	"entity deleted":       {enter: func(s *matrixServer) { s.Delete(rootID, s.entityPath).Want(204) }},
 	"locked":               {enter: func(s *matrixServer) { s.LockTeam().Want(200) }},
@@ -239,6 +243,33 @@ func (s *matrixServer) presentTicket() {
 		issue.Caller, issue.Key = fsm.Caller{Token: salt.Hash(token.ID(login)), Epoch: m.Epoch()}, salt.Hash(token.ID(s.token))
 	})
 	s.Apply(issue)
+}
+
+// addResource returns a login that may do everything, and can consent to that.
+func (s *matrixServer) addResource() (login string) {
+	s.Post(rootID, "auth/approle/role/shop", obj{"role_id": "shop"}).Want(204)
+	s.Post(rootID, "auth/approle/role/shop/custom-secret-id", obj{"secret_id": "s3cret"}).Want(200)
+	s.AddResource(obj{"policies": "all", "approle": "shop"})
+	s.CreateBob("people", obj{"token_policies": "all"})
+	return s.Login("people", "pw").Want(200).Text("auth.client_token")
+}
+
+// present replaces the token by another one, whose audience the gateways and services name.
+func (s *matrixServer) present(id, audience string) {
+	s.token, s.accessor = id, s.Post(rootID, "auth/token/lookup", obj{"token": id}).Text("data.accessor")
+	s.nameAudience(audience)
+}
+
+func (s *matrixServer) presentSignIn() { s.present(s.SignInToken(s.addResource()), "agent-id") }
+
+func (s *matrixServer) presentConsent(audience string) {
+	s.present(s.ConsentToken(s.addResource(), "all"), audience)
+}
+
+func (s *matrixServer) presentChildOfWithdrawnConsent() {
+	child := s.ExchangeAsClient(s.ConsentToken(s.addResource(), "all"), "").Want(200).Text("access_token")
+	s.present(child, apitest.ResourceURI)
+	s.Delete(rootID, apitest.ResourcePath).Want(204)
 }
 
 // joinCustomer adds the parent and the token to a customer with that plan, and makes one request.
