@@ -227,3 +227,13 @@ func TestMaps(t *testing.T) {
 	}
 	w.Refused(fsm.NotFound, "", engine.Read, "map/users", nil)
 }
+
+func TestRenamedUserKeepsTheAccount(t *testing.T) {
+	w := newTestMount(t, nil)
+	before, renamed := w.Login(values{"token": pat}), amy
+	renamed.Login = "amy-lee"
+	w.hub.Put(pat, renamed)
+	if after := w.Login(values{"token": pat}); after.Account != before.Account || after.Account == "" || after.Alias == before.Alias {
+		t.Errorf("got %q with the account %q, want a new alias with %q", after.Alias, after.Account, before.Account)
+	}
+}

@@ -72,6 +72,23 @@ func TestBrowserLogin(t *testing.T) {
 	}
 }
 
+// Google spells its issuer in two ways, and each role may take the alias from another claim.
+func TestSubjectHasOneAccount(t *testing.T) {
+	w := newTestMount(t)
+	accountOf := func(userClaim, issuer, subject string) string {
+		r := &role{Identity: identity{User: userClaim}}
+		c := claims{"iss": issuer, "sub": subject, "email": "bob@example.com", "name": "bob"}
+		return must(r.loginResponse(t.Context(), w.Request(engine.Read, "oidc/callback", values{}), "web", c)).Login.Account
+	}
+	want := accountOf("email", "https://accounts.google.com", "1")
+	if got := accountOf("name", "accounts.google.com", "1"); got != want || got == "" {
+		t.Errorf("got the account %q, want %q", got, want)
+	}
+	if got := accountOf("email", "https://accounts.google.com", "2"); got == want {
+		t.Errorf("another subject has the account %q too", got)
+	}
+}
+
 // atHash returns the at_hash claim for an access token.
 func atHash(s string) string { return leftHalfHash(jose.RS256, s) }
 

@@ -155,7 +155,8 @@ func (r *role) loginResponse(ctx context.Context, rq *engine.Request, name strin
 	}
 	var account string
 	if rq.Path == "oidc/callback" { // the roles of one provider may take the alias from different claims
-		account = "oidc " + c.text("iss") + " " + cmp.Or(c.text("sub"), user)
+		issuer := strings.TrimPrefix(c.text("iss"), "https://") // Google may omit the scheme
+		account = "oidc " + issuer + " " + c.text("sub")
 	}
 	return &engine.Response{Login: &engine.Login{
 		TokenParams: r.TokenParams, Alias: user, AliasData: meta, Groups: groups, GroupSource: r.Identity.groupSource(),

@@ -15,12 +15,12 @@ func TestSpellingsOfANameGiveOneAlias(t *testing.T) {
 }
 
 func TestSpellingsOfADNGiveOneAccount(t *testing.T) {
-	want := (&member{dn: amy, alias: "amy"}).account()
+	want := (&member{entry: amy}).account()
 	for dn, same := range map[string]bool{
 		amy: true, "UID=Amy, OU=People, DC=x": true, `uid=\61my\ ,ou=people,dc=x`: true,
 		"uid=amy,ou=guests,dc=x": false, "uid=am\u00fd,ou=people,dc=x": false, "": false,
 	} {
-		if got := (&member{dn: dn, alias: "amy@example.com"}).account(); (got == want) != same {
+		if got := (&member{entry: dn}).account(); (got == want) != same {
 			t.Errorf("%q: got the account %q, want it equal to %q: %v", dn, got, want, same)
 		}
 	}

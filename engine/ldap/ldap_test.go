@@ -127,7 +127,9 @@ func TestUserLookupModes(t *testing.T) {
 		renewable  bool
 		operations []string
 	}{
-		"DN": {values{"binddn": "", "bindpass": ""}, amy, amy, false, []string{"bind " + amy, "search ou=groups,dc=x (cn=*)"}},
+		"DN": {values{"binddn": "", "bindpass": ""}, amy, amy, false, []string{
+			"bind " + amy, "search " + amy + " (objectClass=*)", "search ou=groups,dc=x (cn=*)",
+		}},
 		"anonymous user search": {values{"binddn": "", "bindpass": "", "discoverdn": true}, amy, "amy", false, []string{
 			"search ou=people,dc=x (uid=amy)", "bind " + amy, "search ou=groups,dc=x (cn=*)",
 		}},

@@ -16,6 +16,9 @@ import (
 type member struct {
 	dn, alias string
 	groups    []string
+	// entry is the DN that the directory has returned, or "". Only it identifies the user, because a
+	// directory accepts binds with several names.
+	entry string
 }
 
 // dummyDN is the bind name for unknown users, so that their logins cause the same LDAP operations
@@ -98,11 +101,11 @@ func (d *directory) loginResponse(rq *engine.Request, name string, user *member)
 	return rs, nil
 }
 
-// account returns the user's DN in one spelling, or the alias if the directory has told no DN.
+// account returns the DN of the user's entry in one spelling, or "" if the directory has returned no entry.
 func (u *member) account() string {
-	dn, err := ldap.ParseDN(u.dn)
-	if err != nil || u.dn == "" {
-		return "ldap " + strings.ToLower(u.alias)
+	dn, err := ldap.ParseDN(u.entry)
+	if err != nil || len(dn.RDNs) == 0 {
+		return ""
 	}
 	for _, rdn := range dn.RDNs {
 		for _, a := range rdn.Attributes {
@@ -171,7 +174,7 @@ func (s *session) findUser(name string) (*member, error) {
 	if err != nil || e == nil {
 		return nil, err
 	}
-	user := &member{dn: e.DN, alias: e.DN}
+	user := &member{dn: e.DN, alias: e.DN, entry: e.DN}
 	if values := e.GetEqualFoldAttributeValues(s.Users.Attr); len(values) == 1 {
 		user.alias = values[0]
 	}
@@ -183,12 +186,13 @@ func (s *session) findUser(name string) (*member, error) {
 func (s *session) boundUser(name, boundAs string) (*member, error) {
 	user := &member{dn: boundAs, alias: s.normalize(s.bindName(prepareName(name)))}
 	if s.Users.UPNDomain == "" {
+		user.entry = s.readDN(boundAs)
 		return user, nil
 	}
 	user.dn = ""
 	e, err := s.searchUnique("(" + upnAttr + "=" + ldap.EscapeFilter(name+"@"+s.Users.UPNDomain) + ")")
 	if e != nil {
-		user.dn = e.DN
+		user.dn, user.entry = e.DN, e.DN
 	}
 	return user, err
 }

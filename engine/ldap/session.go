@@ -178,6 +178,18 @@ func (s *session) searchPages(rq *ldap.SearchRequest, size uint32) (entries []*l
 	}
 }
 
+// readDN returns the directory's own spelling of a DN. It returns "" after any failure, because a user
+// may log in without the right to read their entry.
+func (s *session) readDN(dn string) string {
+	found, err := s.next().Search(&ldap.SearchRequest{
+		BaseDN: dn, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"1.1"},
+	})
+	if err != nil || len(found.Entries) != 1 {
+		return ""
+	}
+	return found.Entries[0].DN
+}
+
 // searchUnique returns the user entry that matches filter, or nil unless exactly one matches.
 func (s *session) searchUnique(filter string) (*ldap.Entry, error) {
 	all, err := s.search(s.Users.Base, filter, s.Users.Attr, 1)
