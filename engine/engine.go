@@ -165,6 +165,9 @@ type Request struct {
 	// LeaseAlive reports whether a lease is alive and its token works. It sees every revocation and lock
 	// that was acknowledged before the request. It is nil outside of the requests of clients.
 	LeaseAlive func(id string) (bool, error)
+	// LeaseLimit is a time that the resource of the issued or renewed lease must not outlast, not even by a
+	// tolerance for clock skew. It is 0 unless the lease belongs to the token of an approved request.
+	LeaseLimit token.Instant
 	// ChainRevoked reports whether any mount has revoked a certificate of a verified chain, which starts
 	// with the leaf. It reads the local replica, and is nil outside of the requests of clients.
 	ChainRevoked func([]CertificateRef) bool
@@ -311,7 +314,8 @@ type Login struct {
 	// passcodes then calls Renew, unless NotRenewable is set, to learn whether the user still exists.
 	InDirectory bool
 	// Account identifies a person's account, whichever of its names the login has used. It is "" for the
-	// login of a program. Only a login with an Account can ask for access or approve, and never for that Account.
+	// login of a program, and if the method knows only a name that the client has chosen. Only a login with an
+	// Account can ask for access or approve, and never for that Account.
 	Account string `json:",omitempty"`
 }
 

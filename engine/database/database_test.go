@@ -185,6 +185,25 @@ func (w *testMount) due() {
 	}
 }
 
+func TestGraceDoesNotPassTheLimitOfALease(t *testing.T) {
+	w := newTestMount(t)
+	name, l := w.issue()
+	rq := w.Request(engine.Write, "", engine.Values{})
+	rq.LeaseLimit = w.Now.Add(time.Hour)
+	r, err := w.d.Renew(t.Context(), rq, l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	limit := rq.LeaseLimit.Time()
+	for until, want := range map[time.Time]time.Time{
+		limit: limit, limit.Add(-time.Second): limit, limit.Add(-time.Minute): limit.Add(expiryGrace - time.Minute),
+	} {
+		if err := r.Make(t.Context(), until); err != nil || !w.ends[name].Equal(want) {
+			t.Errorf("the user of a lease until %s ends at %s, %v, want %s", until, w.ends[name], err, want)
+		}
+	}
+}
+
 func TestLease(t *testing.T) {
 	w := newTestMount(t)
 	name, l := w.issue()

@@ -15,6 +15,15 @@ import (
 // expiryGrace keeps a user valid slightly longer than its lease, to tolerate clock skew.
 const expiryGrace = 5 * time.Second
 
+// userExpiry returns the time until which the database accepts the user of a lease.
+func userExpiry(rq *engine.Request, leaseExpiry time.Time) time.Time {
+	expiry := leaseExpiry.Add(expiryGrace)
+	if rq.LeaseLimit != 0 && expiry.After(rq.Time(rq.LeaseLimit)) {
+		return rq.Time(rq.LeaseLimit)
+	}
+	return expiry
+}
+
 // dynamicUser is the Secret.Internal of a database lease.
 type dynamicUser struct {
 	Role       string   `json:"role"`
@@ -141,7 +150,7 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 	}
 	rs.Secret.Make = func(ctx context.Context, until time.Time) error {
 		u := User{
-			Name: user.Username, Password: password, Expires: until.Add(expiryGrace),
+			Name: user.Username, Password: password, Expires: userExpiry(rq, until),
 			issuance: &issuance{role: r, user: user, response: rs},
 		}
 		return db.do(ctx, func(x Database) error { return x.Create(ctx, u, r.Creation) })
@@ -191,7 +200,7 @@ func (d *backend) Renew(_ context.Context, rq *engine.Request, l *engine.Lease) 
 		return nil, err
 	}
 	return &engine.Renewal{TTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Make: func(ctx context.Context, until time.Time) error {
-		renew := func(x Database) error { return x.Renew(ctx, user.Username, until.Add(expiryGrace), r.Renewal) }
+		renew := func(x Database) error { return x.Renew(ctx, user.Username, userExpiry(rq, until), r.Renewal) }
 		return renewInEach(ctx, all, renew)
 	}}, nil
 }

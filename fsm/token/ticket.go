@@ -27,6 +27,15 @@ func (r *Record) IsCollected() bool {
 	return r.Limits != "" && strings.HasPrefix(namespace.NameOf(r.Path), RequestPath)
 }
 
+// LeaseLimit returns the time that no lease of the token passes, or 0 if there is none. Only a collected
+// token has one, so that its access also ends on time in a system that Grove cannot reach then.
+func (r *Record) LeaseLimit() Instant {
+	if !r.IsCollected() {
+		return 0
+	}
+	return r.Deadline
+}
+
 // Approvers returns the entity IDs that the approvers of a collected token had when they logged in.
 func (r *Record) Approvers() (entities []string) {
 	if !r.IsCollected() {

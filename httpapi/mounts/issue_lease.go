@@ -91,7 +91,7 @@ func newLeaseDraft(rq *request.Context, s *engine.Secret) (d fsm.LeaseDraft, err
 	d = fsm.LeaseDraft{
 		MaxTTL: request.MinNonZero(at.MaxTTL, s.MaxTTL), Renewable: !s.NotRenewable, Resource: s.Resource,
 	}
-	d.TTL = min(cmp.Or(s.TTL, at.DefaultTTL), d.MaxTTL)
+	d.TTL = fitIntoCaller(rq, min(cmp.Or(s.TTL, at.DefaultTTL), d.MaxTTL))
 	if want := cmp.Or(s.TTL, at.DefaultTTL); want > d.TTL {
 		rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", want, d.TTL)
 	}
@@ -103,6 +103,14 @@ func newLeaseDraft(rq *request.Context, s *engine.Secret) (d fsm.LeaseDraft, err
 	d.ID = rq.NewLeaseID(cmp.Or(s.Name, string(name)))
 	d.Data, err = sealInternal(rq, d.ID, s)
 	return d, err
+}
+
+// fitIntoCaller shortens the TTL of a new lease to the token.Record.LeaseLimit of the caller, as Apply does.
+func fitIntoCaller(rq *request.Context, ttl time.Duration) time.Duration {
+	if limit := rq.Caller.LeaseLimit(); limit != 0 {
+		return max(0, min(ttl, limit.Sub(rq.State.Now)))
+	}
+	return ttl
 }
 
 // sealInternal returns the data of a lease, or nil if the engine has none.
@@ -173,7 +181,7 @@ func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) (is
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, maxMakeTime)
 	defer cancel()
-	if err := s.Make(ctx, rq.Clock().Time(r.At.Add(d.TTL))); err != nil {
+	if err := s.Make(ctx, rq.Clock().Time(r.At.Add(r.Granted))); err != nil {
 		abandonLease(rq, d.ID)
 		return 0, enginecall.FinalError(rq, err)
 	}

@@ -52,8 +52,9 @@ func pluginResponse(rq *request.Context, a *pluginhost.Answer) (*wire.Response, 
 		out.Data = wire.Encoded(rs.Data)
 	}
 	if l := a.Lease; l != nil {
-		if out.Lease = (wire.Lease{ID: l.ID, Renewable: l.Renewable, TTL: l.TTL}); l.Asked > l.TTL {
-			rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", l.Asked, l.TTL)
+		ttl := fitIntoCaller(rq, l.TTL)
+		if out.Lease = (wire.Lease{ID: l.ID, Renewable: l.Renewable, TTL: ttl}); l.Asked > ttl {
+			rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", l.Asked, ttl)
 		}
 	}
 	return out, nil

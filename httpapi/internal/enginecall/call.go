@@ -48,6 +48,7 @@ func Request(rq *request.Context) *engine.Request {
 	}
 	s.Request.Op, s.Request.Values, s.Request.Now = engineOperations[rq.Op], rq.Fields, rq.State.Now
 	s.Request.Calendar = rq.Clock().Calendar()
+	s.Request.LeaseLimit = rq.Caller.LeaseLimit()
 	if s.Request.Values == nil { // before the fields are decoded
 		s.Request.Values = engine.Values{}
 		for name, v := range s.Vars {

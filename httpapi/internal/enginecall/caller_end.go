@@ -34,6 +34,16 @@ func (t certificateTable) CallerEnd() (end token.Instant) {
 	return end
 }
 
+// leaseLimit returns the token.Record.LeaseLimit of the owner of a lease.
+func leaseLimit(rq *request.Context, owner token.Hash) (limit token.Instant) {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if rec, alive := fsm.AcrossNamespaces(v).Lookup(owner, rq.State.Now); alive {
+			limit = rec.LeaseLimit()
+		}
+	})
+	return limit
+}
+
 // latestEnd returns the latest deadline that fsm.TTLRules can give a token, or 0 for none.
 func latestEnd(rq *request.Context, rec *token.Record) token.Instant {
 	if rec.Deadline == 0 || !rec.Renewable {
@@ -77,6 +87,20 @@ func tokenStoreTerms(rq *request.Context, rec *token.Record) (terms engine.Renew
 // storedTTLs is a login method that can predict engine.Method.Renew from its storage alone.
 type storedTTLs interface {
 	StoredTTLs(context.Context, *engine.Request, *token.Record) (engine.RenewalTTLs, error)
+}
+
+// IsOutdatedLogin reports whether the storage of a token's login method already forbids its renewal, as after
+// the deletion of its user. It asks no other system.
+func IsOutdatedLogin(rq *request.Context, rec *token.Record) bool {
+	if !rec.FromLogin() {
+		return false
+	}
+	s := issuingMount(rq, namespace.NameOf(rec.Path), rec.Login.Mount)
+	if s == nil {
+		return false // the method belongs to another namespace, or its tokens have ended with it
+	}
+	_, renewable := loginTerms(rq, rec)
+	return !renewable
 }
 
 func loginTerms(rq *request.Context, rec *token.Record) (terms engine.RenewalTTLs, renewable bool) {

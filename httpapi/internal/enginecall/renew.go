@@ -91,7 +91,11 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (c *fsm.RenewLease, data 
 	if err != nil {
 		return nil, nil, err
 	}
-	opened.Increment = fields.Seconds("increment")
+	increment := fields.Seconds("increment")
+	opened.Increment = increment
+	if call.LeaseLimit = leaseLimit(rq, l.Owner); call.LeaseLimit != 0 { // a plugin learns only the increment
+		opened.Increment = min(cmp.Or(increment, l.TTL), call.LeaseLimit.Sub(rq.State.Now))
+	}
 	ctx, cancel := rq.Outbound().RenewalContext()
 	defer cancel()
 	terms, err := s.Engine.Secrets.Renew(ctx, call, opened)
@@ -103,7 +107,7 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (c *fsm.RenewLease, data 
 	warnings := slices.Concat(rq.Warnings, terms.Warnings)
 	for range 2 {
 		rq.Warnings = warnings
-		c.Expires, c.MaxTTL = leaseExpiry(rq, l, terms, opened.Increment)
+		c.Expires, c.MaxTTL = leaseExpiry(rq, l, terms, increment)
 		if terms.Make == nil {
 			break
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/leasecount"
@@ -121,6 +122,7 @@ func addLease(
 			Issued: x.At, Expires: x.At.Add(d.TTL), TTL: d.TTL, MaxTTL: d.MaxTTL, Renewable: d.Renewable,
 		},
 	}
+	ls.fitIntoOwner(&l.Lifetime, x.Caller)
 	if state == lease.Intended {
 		l.Until = x.At.Add(lease.IntentLife)
 	}
@@ -136,7 +138,20 @@ func addLease(
 		return core.RefuseFor(core.Invalid, err)
 	}
 	ls.mounts.SetStorage(mt.UUID, after)
-	return core.Result{Granted: d.TTL}
+	return core.Result{Granted: l.TTL}
+}
+
+// fitIntoOwner shortens a new lease to the token.Record.LeaseLimit of its live owner. The shorter MaxTTL
+// bounds all renewals.
+func (ls *Leases) fitIntoOwner(l *lease.Lifetime, owner forest.Ref) {
+	if ls.tokens.Forest.Token(owner).Limits() == "" { // spares most leases the copy of the record
+		return
+	}
+	if limit := new(ls.tokens.Forest.Record(owner)).LeaseLimit(); limit != 0 {
+		l.MaxTTL = min(l.MaxTTL, limit.Sub(l.Issued))
+		l.TTL = min(l.TTL, l.MaxTTL)
+		l.Expires = l.Issued.Add(l.TTL)
+	}
 }
 
 // addRow stores a new lease or intent.

@@ -92,6 +92,9 @@ func Settle(m *core.Machine, uuid string, d *LeaseDraft, wanted bool) core.Resul
 		forest := ls.tokens.Forest
 		wanted = wanted && ls.Table.MayCommit(reserved) && forest.Alive(forest.Find(reserved.Owner), now)
 		l.Owner = reserved.Owner
+		if wanted {
+			ls.fitIntoOwner(&l.Lifetime, forest.Find(l.Owner))
+		}
 		ls.Table.Withdraw(reserved)
 		if wanted && addRow(m, l) == nil {
 			return core.Result{Count: 1}
