@@ -25,6 +25,11 @@ func (t Token) IsLate(n uint64, createdBy token.Instant) bool {
 	return t.forest.nodes.get(t.ref).seq > n && t.forest.nodes.detail(t.ref).terms.created <= createdBy
 }
 
+// InsertedBefore reports whether the token was inserted before other. An undo inserts a token anew.
+func (t Token) InsertedBefore(other Token) bool {
+	return t.forest.nodes.get(t.ref).seq < other.forest.nodes.get(other.ref).seq
+}
+
 // UseLimited reports whether the token was created with a number of uses.
 func (t Token) UseLimited() bool { return t.forest.nodes.get(t.ref).flags.limited }
 

@@ -571,4 +571,6 @@ const (
 	CollectorIsNotRequester Reason = 2221
 	RequestSuspended        Reason = 2222
 	NotApproved             Reason = 2223
+	LoginWithoutAccount     Reason = 2224
+	OfferDescription        Reason = 2225
 )

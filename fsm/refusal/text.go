@@ -558,19 +558,24 @@ var texts = map[Reason]string{
 	TicketRotated:      "a ticket cannot be rotated",
 	NotOwnLogin: "this needs a person's own login: a service token with an entity, straight from userpass, LDAP, " +
 		"OIDC or GitHub, that no other token has made or rotated. A login from before the upgrade must be repeated",
+	LoginWithoutAccount: "this needs a person's own login, and the login method has named no person's account: use a " +
+		"service token of userpass, LDAP, OIDC or GitHub, and repeat a login from before the upgrade. LDAP must return " +
+		"the user's entry: configure binddn and bindpass, or let users read their own entries below userdn. " +
+		"With upndomain, log in with the name in your userPrincipalName",
 	LoginOfOtherNamespace: "this needs a login of the namespace itself, and the token belongs to another one",
 	LoginWithLimitedUses:  "this needs a login without a limit on its uses",
 	OfferName:             "the name of an offer has 1 to %d bytes, without slashes and control characters",
 	OfferPolicies:         "an offer needs at least one policy, and never has root or response-wrapping",
 	OfferDuration:         "the max_ttl of an offer is between 1s and %s",
 	OfferApprovals:        "an offer requires 1 to %d approvals",
+	OfferDescription:      "the description of an offer has at most %d bytes",
 	OfferByCollectedToken: "the token of an approved request may not change offers: use your own login",
 	OfferNotFound:         "there is no offer with that name",
 	InvalidReason:         "a reason is a text of at most %d bytes, and a request needs one",
 	RequestDuration:       "the offer allows a ttl between 1s and %s, not %s",
 	TooManyRequests:       "a person may have %d pending access requests: withdraw or collect one",
 	RequestNotFound: "no such access request is pending: it was collected, denied or withdrawn, it or its login has " +
-		"ended, its offer has changed, or the cluster was restored. Ask again",
+		"ended, its offer or a policy of that has changed, or the cluster was restored. Ask again",
 	SelfApproval: "nobody approves their own request: your login and the requester's have the same entity, " +
 		"or the same account in a directory",
 	AlreadyApproved:         "you have already approved this request",

@@ -25,11 +25,15 @@ type modelTicket struct {
 type modelRequest struct {
 	modelTicket
 	version   uint64
+	rules     string // the text of offeredPolicy, when the request was made
 	ttl       time.Duration
 	approvals []modelTicket
 }
 
-const offerName = "prod"
+const (
+	offerName     = "prod"
+	offeredPolicy = "b"
+)
 
 // approvalCommand mostly makes the next step of a request, because random steps would seldom reach its end.
 func (g *generator) approvalCommand() fsm.Command {
@@ -41,7 +45,7 @@ func (g *generator) approvalCommand() fsm.Command {
 	key, id := hashOf(g.count), accessorOf(g.count)
 	switch n := g.r.IntN(24); {
 	case a.offer.Name == "" || n == 0:
-		offer := fsm.Offer{Name: offerName, Policies: []string{"b"}, MaxTTL: time.Minute, Approvals: 1 + g.r.IntN(5)/4}
+		offer := fsm.Offer{Name: offerName, Policies: []string{offeredPolicy}, MaxTTL: time.Minute, Approvals: 1 + g.r.IntN(5)/4}
 		return &fsm.PutOffer{Caller: g.caller(), Offer: offer, Replaces: a.offer.Version()}
 	case n == 1 && g.r.IntN(3) == 0:
 		return &fsm.DeleteOffer{Caller: g.caller(), Name: offerName}
@@ -114,7 +118,8 @@ func (m *model) ticketSuspended(t modelTicket) bool {
 
 func (m *model) pendingRequests() []*modelRequest {
 	return slices.DeleteFunc(slices.Clone(m.approvals.requests), func(r *modelRequest) bool {
-		return !m.ticketLives(r.modelTicket) || !m.isOwnLogin(r.login) || r.version != m.approvals.offer.Version()
+		isChanged := r.version != m.approvals.offer.Version() || r.rules != m.config.policy[offeredPolicy].text
+		return !m.ticketLives(r.modelTicket) || !m.isOwnLogin(r.login) || isChanged
 	})
 }
 
@@ -248,7 +253,9 @@ func (m *model) requestAccess(c *fsm.RequestAccess, caller *modelToken) fsm.Code
 			r.ticket.revoked = true
 		}
 	}
-	m.approvals.requests = append(m.approvals.requests, &modelRequest{modelTicket: t, version: c.Version, ttl: c.TTL})
+	m.approvals.requests = append(m.approvals.requests, &modelRequest{
+		modelTicket: t, version: c.Version, rules: m.config.policy[offeredPolicy].text, ttl: c.TTL,
+	})
 	return 0
 }
 

@@ -21,6 +21,7 @@ type configModel struct {
 }
 
 type modelPolicy struct {
+	text        string
 	rewrites    int64
 	casRequired bool
 	end         token.Instant // 0 for none
@@ -72,7 +73,7 @@ func (m *configModel) expire(now token.Instant) {
 }
 
 func (m *configModel) putPolicy(c *fsm.PutPolicy, now token.Instant, raised bool) fsm.Code {
-	name, next := c.Policy.Name, modelPolicy{casRequired: c.Policy.CASRequired}
+	name, next := c.Policy.Name, modelPolicy{text: c.Policy.Text, casRequired: c.Policy.CASRequired}
 	old, exists := m.policy[name]
 	switch {
 	case name == "root" || name == "" || name == "default" && c.TTL > 0,

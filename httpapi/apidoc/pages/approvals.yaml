@@ -19,7 +19,7 @@ routes:
       policies: (required) The policies that a collected token has besides those of its login. `root` is refused.
       max_ttl: (required) The longest life of such a token.
       approvals: (default 1) The number of people who must approve, 1 or 2.
-      description: A text for requesters and approvers.
+      description: A text for requesters and approvers, in at most 4096 bytes.
     data:
       +: offer
     errors:
@@ -43,7 +43,8 @@ routes:
 
   - route: POST sys/grove/access/request/{name}
     summary: Asks for an offer.
-    description: The request lasts a day, and ends earlier with the caller's login.
+    description: The request lasts a day. It ends earlier with the caller's login, or with a change of an
+      offered policy.
     parameters:
       reason: (required) Why you need the access, in at most 512 bytes. Approvers, notices and audit records
         have it in clear.
@@ -93,7 +94,8 @@ routes:
   - route: POST sys/grove/access/requests/{id}/collect
     summary: Spends an approved request, and issues its token.
     description: The token is a child of the login, with its policies and those of the offer. It cannot be
-      renewed or create tokens. With an `Idempotency-Key`, a repeat returns the same token.
+      renewed or create tokens, and no lease of it passes its end. With an `Idempotency-Key`, a repeat returns
+      the same token.
     permission: The caller must be the login that asked. It must still have the right to ask, and each
       approver the right to approve.
     issues: auth

@@ -250,11 +250,15 @@ func TestCollectionJudgesEveryPartyAgain(t *testing.T) {
 			s.policy("never", rule(approvePath, "deny"))
 			s.set("identity/entity/id/"+s.ben.entity, obj{"policies": "never"})
 		}, 400, lapsed},
-		"the approver is disabled":   {func(s *server) { s.set("identity/entity/id/"+s.ben.entity, obj{"disabled": true}) }, 400, "0 of 1"},
-		"the approver logs out":      {func(s *server) { s.set("auth/token/revoke", obj{"token": s.ben.token}) }, 400, "0 of 1"},
-		"the requester loses a rule": {func(s *server) { s.policy("ask", rule("other", "read")) }, 403, "may no longer ask"},
-		"the offer changes":          {func(s *server) { s.set(offerPath, obj{"policies": "prod,more"}) }, 404, "ask again"},
-		"a day passes":               {func(s *server) { s.Clock = s.Clock.Add(fsm.RequestLifetime + time.Second) }, 404, "ask again"},
+		"the approver is disabled":                 {func(s *server) { s.set("identity/entity/id/"+s.ben.entity, obj{"disabled": true}) }, 400, "0 of 1"},
+		"the approver logs out":                    {func(s *server) { s.set("auth/token/revoke", obj{"token": s.ben.token}) }, 400, "0 of 1"},
+		"the requester loses a rule":               {func(s *server) { s.policy("ask", rule("other", "read")) }, 403, "may no longer ask"},
+		"the offer changes":                        {func(s *server) { s.set(offerPath, obj{"policies": "prod,more"}) }, 404, "ask again"},
+		"an offered policy is widened":             {func(s *server) { s.policy("prod", rule("kv/*", "read")) }, 404, "ask again"},
+		"the approver's account is deleted":        {func(s *server) { s.call("DELETE", root, "auth/people/users/ben", nil).Want(204) }, 400, lapsed},
+		"the requester's account is deleted":       {func(s *server) { s.call("DELETE", root, "auth/people/users/amy", nil).Want(204) }, 403, "log in again"},
+		"the requester's account loses its policy": {func(s *server) { s.set("auth/people/users/amy", obj{"token_policies": ""}) }, 403, "log in again"},
+		"a day passes":                             {func(s *server) { s.Clock = s.Clock.Add(fsm.RequestLifetime + time.Second) }, 404, "ask again"},
 	} {
 		for _, namespace := range []string{"", "team"} {
 			t.Run(name+" in "+namespace, func(t *testing.T) {
@@ -266,6 +270,17 @@ func TestCollectionJudgesEveryPartyAgain(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestLoginOfADeletedAccountNeitherAsksNorApproves(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, "")
+	id := s.ask(s.amy.token)
+	s.Delete(root, "auth/people/users/ben").Want(204)
+	s.read(s.ben.token, id).Want(200).Is("data.can_approve", false)
+	s.approve(s.ben.token, id).Refused(403, "log in again")
+	s.Delete(root, "auth/people/users/amy").Want(204)
+	s.Post(s.amy.token, askPath, obj{"reason": "r"}).Refused(403, "log in again")
 }
 
 func TestApprovalLapsesWhenItsGroupDemandsASecondFactor(t *testing.T) {
@@ -376,6 +391,7 @@ func TestInvalidParametersAreRefused(t *testing.T) {
 		{root, offerPath, obj{"policies": ""}, "needs policies and max_ttl"},
 		{root, offerPath, obj{"approvals": 0}, "approvals"},
 		{root, offerPath, obj{"approvals": 3}, "approvals"},
+		{root, offerPath, obj{"description": strings.Repeat("a", 4097)}, "at most 4096"},
 		{root, offerPath, obj{"approvers": "leads"}, `unknown parameter "approvers"`},
 		{root, offerPath + "2", obj{"policies": "prod"}, "needs policies and max_ttl"},
 		{root, offerPath + "X", obj{"policies": "prod", "max_ttl": "1h"}, "lower-case"},
@@ -441,6 +457,7 @@ func TestOfferKeepsOmittedFieldsAndEqualWritesKeepRequests(t *testing.T) {
 	s.set(offerPath, obj{"description": "d"})
 	id := s.ask(s.amy.token)
 	s.set(offerPath, obj{"policies": "Prod", "max_ttl": 3600}).Is("data.description", "d").Is("data.approvals", 1)
+	s.policy("prod", rule("kv/prod", "read"))
 	s.read(s.amy.token, id).Want(200)
 	s.List(root, "sys/grove/access/offers").Is("data.keys", arr{"prod"})
 	s.Delete(root, offerPath).Want(204)

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -28,6 +29,9 @@ func ask(rq *request.Context) (*wire.Response, error) {
 	offer, err := namedOffer(rq)
 	if err != nil {
 		return nil, err
+	}
+	if enginecall.IsOutdatedLogin(rq, &rq.Caller) {
+		return nil, errOutdatedLogin
 	}
 	c := &fsm.RequestAccess{Caller: rq.CommandCaller(), Offer: offer.Name, Version: offer.Version(), TTL: offer.MaxTTL}
 	engine.Set(rq.Fields, "ttl", &c.TTL)

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -27,6 +28,8 @@ func collect(rq *request.Context) (*wire.Response, error) {
 	case !mayAsk(rq.Scope().TokenACL(&rq.Caller, 0), r.Offer):
 		return nil, apierror.New(http.StatusForbidden, fmt.Sprintf("you may no longer ask for this offer: "+
 			"you need the capability update on %s%s", wire.RequestAccessPath, r.Offer))
+	case enginecall.IsOutdatedLogin(rq, &rq.Caller):
+		return nil, errOutdatedLogin
 	case len(valid) < r.Required:
 		return nil, notApprovedError(r, len(valid), lapsed)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -42,6 +43,9 @@ func approve(rq *request.Context, r *openRequest, caller fsm.Party) (_ *wire.Res
 	if !r.mayApprove(rq, &rq.Caller) {
 		return nil, apierror.New(http.StatusForbidden, fmt.Sprintf("your approval would not count, because the rule "+
 			"for %s%s demands more than the parameter id: have it changed", wire.ApproveAccessPath, r.Offer))
+	}
+	if enginecall.IsOutdatedLogin(rq, &rq.Caller) {
+		return nil, errOutdatedLogin
 	}
 	c := &fsm.ApproveAccess{Caller: rq.CommandCaller(), Request: r.ID, Offer: r.Offer}
 	if c.Key, c.ID, err = newTicket(rq); err != nil {

@@ -9,14 +9,18 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // errNoRequest does not tell a request that the caller may not see from one that does not exist.
 var errNoRequest = apierror.New(http.StatusNotFound, "no open request that you may see has this ID: it may have "+
-	"been denied, withdrawn or collected, its time or its login may have ended, or its offer has changed. "+
-	"`grove access list` shows the open ones, and the requester can ask again")
+	"been denied, withdrawn or collected, its time or its login may have ended, or its offer or "+
+	"a policy of that has changed. `grove access list` shows the open ones, and the requester can ask again")
+
+var errOutdatedLogin = apierror.New(http.StatusForbidden, "the user or role of your login was deleted, or its "+
+	"policies have changed: log in again")
 
 // openRequest is a request with its offer, both from one state.
 type openRequest struct {
@@ -86,7 +90,7 @@ func (r *openRequest) mayApprove(rq *request.Context, rec *token.Record) bool {
 // judgeApprovals splits the approvals by whether their givers still have the right to approve.
 func (r *openRequest) judgeApprovals(rq *request.Context) (valid, lapsed []fsm.Approval) {
 	for _, a := range r.Approvals {
-		if r.mayApprove(rq, &a.Login) {
+		if r.mayApprove(rq, &a.Login) && !enginecall.IsOutdatedLogin(rq, &a.Login) {
 			valid = append(valid, a)
 		} else {
 			lapsed = append(lapsed, a)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -52,6 +53,7 @@ func (r *openRequest) showVisible(rq *request.Context, risks map[string][]string
 	rq.Scope().View(func(v fsm.ScopeView) {
 		shown.CanApprove = v.Tickets().CheckApprover(r.ID, rq.Caller.Hash, rq.State.Now) == nil
 	})
+	shown.CanApprove = shown.CanApprove && !enginecall.IsOutdatedLogin(rq, &rq.Caller)
 	return shown
 }
 

@@ -5,8 +5,8 @@
 // login that has made it, so limits, revocations, locks and incidents reach it like any other token.
 // The log entry that has its effect also spends it.
 //
-// No ticket survives a restore or a promotion, and no undo returns one. It could otherwise have its
-// effect twice.
+// No ticket survives a restore or a promotion, and no undo returns one or puts one back into force.
+// It could otherwise have its effect twice.
 //
 // The machine evaluates no policy. The proposer checks the rights of all parties, and a command is
 // stale if an input of one of those checks has changed.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
@@ -16,11 +17,13 @@ import (
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Bounds of an offer.
 const (
-	maxOfferName = 128
+	maxOfferName   = 128
+	maxDescription = 4096 // bytes; a list repeats it for each request
 	// maxRequired is the number of lines that an origin has beside that of the login.
 	maxRequired = 2
 )
@@ -52,6 +55,20 @@ func (o *Offer) Version() uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
+// grantVersion is the Version with a checksum of the offered policies as they are at now, so that an approval
+// does not cover a rule that was added later. A checksum suffices, because the writer of a policy can also
+// change the rights of a collected token.
+func (o *Offer) grantVersion(m *core.Machine, home namespace.ID, now token.Instant) uint64 {
+	var sum uint32
+	for _, name := range o.Policies {
+		if p, exists := m.Rules.LivePolicy(home.Key(name), m.Now(now)); exists {
+			allowsSlashes := p.Templates != nil && p.Templates.AllowSlashes
+			sum = crc32.Update(sum, crc32.IEEETable, fmt.Appendf(nil, "%q %t %d %s", name, allowsSlashes, len(p.Text), p.Text))
+		}
+	}
+	return o.Version() ^ uint64(sum)
+}
+
 func (o *Offer) validate() error {
 	name := namespace.NameOf(o.Name)
 	isForbidden := func(c rune) bool { return c == '/' || c == utf8.RuneError || unicode.IsControl(c) }
@@ -68,6 +85,8 @@ func (o *Offer) validate() error {
 		return refusal.New(refusal.OfferDuration, core.MaxLife)
 	case o.Approvals < 1 || o.Approvals > maxRequired:
 		return refusal.New(refusal.OfferApprovals, maxRequired)
+	case len(o.Description) > maxDescription:
+		return refusal.New(refusal.OfferDescription, maxDescription)
 	}
 	return nil
 }

@@ -37,8 +37,10 @@ func personOf(m *core.Machine, ref forest.Ref, home namespace.ID) (person, error
 	// has obtained a key by a rotation.
 	isUnderived := rec.FromLogin() && rec.Orphan() && rec.Login.Origin == "" && rec.Limits == ""
 	switch {
-	case !isUnderived, !hasEntity, proof.Pinned, proof.Account == "":
+	case !isUnderived, !hasEntity, proof.Pinned:
 		return person{}, refusal.New(refusal.NotOwnLogin)
+	case proof.Account == "":
+		return person{}, refusal.New(refusal.LoginWithoutAccount)
 	case rec.UseLimited():
 		return person{}, refusal.New(refusal.LoginWithLimitedUses)
 	}

@@ -20,7 +20,7 @@ type terms struct {
 	Home      namespace.ID  `cbor:"1,keyasint"`
 	Entity    string        `cbor:"2,keyasint"` // of the requester, when it asked
 	Offer     string        `cbor:"3,keyasint"` // its name
-	Version   uint64        `cbor:"4,keyasint"` // of the offer
+	Version   uint64        `cbor:"4,keyasint"` // see Offer.grantVersion
 	Reason    string        `cbor:"5,keyasint"`
 	TTL       time.Duration `cbor:"6,keyasint"`
 	Approvals []token.Hash  `cbor:"7,keyasint,omitempty"` // oldest first
@@ -70,14 +70,15 @@ type pendingRequest struct {
 	offer Offer
 }
 
-// findPending returns the request whose ticket has the hash h, unless its offer has changed.
+// findPending returns the request whose ticket has the hash h, unless its offer or an offered
+// policy has changed.
 func findPending(m *core.Machine, home namespace.ID, h token.Hash, now token.Instant) (pendingRequest, bool) {
 	p, ok := findParty(m, home, h, purposeRequest, now)
 	if !ok || p.Request == nil {
 		return pendingRequest{}, false
 	}
 	offer, _ := OffersOf(m).Get(home.Key(p.Request.Offer))
-	return pendingRequest{p, offer}, offer.Version() == p.Request.Version
+	return pendingRequest{p, offer}, offer.grantVersion(m, home, now) == p.Request.Version
 }
 
 func findPendingByID(m *core.Machine, home namespace.ID, id token.Accessor, now token.Instant) (pendingRequest, bool) {

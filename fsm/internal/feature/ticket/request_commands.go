@@ -114,8 +114,8 @@ func (c *RequestAccess) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 		return core.Refuse(core.Invalid, refusal.TooManyRequests, MaxRequests)
 	}
 	t := ticket{Hash: c.Key.OfTicket(), ID: c.ID, Purpose: purposeRequest, Request: &terms{
-		Home: home, Entity: requester.entity.ID.String(), Offer: namespace.NameOf(c.Offer), Version: c.Version,
-		Reason: c.Reason, TTL: c.TTL,
+		Home: home, Entity: requester.entity.ID.String(), Offer: namespace.NameOf(c.Offer),
+		Version: offer.grantVersion(m, home, x.At), Reason: c.Reason, TTL: c.TTL,
 	}}
 	r := issue(m, x, t, x.Caller, RequestLifetime)
 	if r.Code != 0 {

@@ -70,7 +70,7 @@ func spend(m *core.Machine, t *ticket) {
 	ticketsOf(m).RemoveToken(t.Hash)
 }
 
-// liveTicket is a ticket that lives, and whose login lives too.
+// liveTicket is a ticket that lives, and whose login has never ended.
 type liveTicket struct {
 	*ticket
 	token, login forest.Ref
@@ -83,9 +83,12 @@ func findLive(m *core.Machine, h token.Hash, purpose string, now token.Instant) 
 		return liveTicket{}, false
 	}
 	live := liveTicket{t, f.Find(h), f.FindAccessor(t.Login)}
-	now = m.Now(now)
-	// An orphan has lost its login or its request, although an undo may have returned that login.
-	return live, f.Alive(live.token, now) && f.Parent(live.token) != 0 && f.Alive(live.login, now)
+	if now = m.Now(now); !f.Alive(live.token, now) || !f.Alive(live.login, now) {
+		return liveTicket{}, false
+	}
+	isOrphan := f.Parent(live.token) == 0 // it has lost its login or its request
+	loginHasReturned := f.Token(live.token).InsertedBefore(f.Token(live.login))
+	return live, !isOrphan && !loginHasReturned
 }
 
 // isSuspended reports whether a lock, an incident or the standing of an entity stops the ticket or its login.

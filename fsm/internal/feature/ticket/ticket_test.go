@@ -262,6 +262,12 @@ func TestCollectionRechecksEveryParty(t *testing.T) {
 			}, core.NotFound, gone,
 		},
 		"the offer is changed": {func(o *office, _, _ token.Accessor) { o.requireApprovals(2) }, core.NotFound, gone},
+		"an offered policy is written": {
+			func(o *office, _, _ token.Accessor) {
+				o.MustApply(&core.PutPolicy{Policy: policy.Policy{Name: "prod", Text: "more"}})
+			},
+			core.NotFound, gone,
+		},
 		"the offer is deleted": {
 			func(o *office, _, _ token.Accessor) { o.MustApply(&ticket.DeleteOffer{Name: "prod"}) }, core.NotFound, gone,
 		},
@@ -296,6 +302,13 @@ func TestCollectionIsStaleAfterAChangeOfTheApproversRights(t *testing.T) {
 	o.MustApply(&core.PutPolicy{Policy: policy.Policy{Name: "unrelated"}})
 	o.MustApply(&ticket.PutOffer{Offer: fsmtest.ProdOffer, Replaces: fsmtest.ProdOffer.Version()})
 	o.MustApply(collect)
+}
+
+func TestLoginWithoutAnAccountLearnsWhatToConfigure(t *testing.T) {
+	o := newOffice(t)
+	login := o.logIn("cat", func(r *token.Record) { r.Login.Proof = token.Proof{Mount: o.auth.Accessor}.Pack() })
+	o.WantRefused(core.Forbidden, "binddn", o.RequestAccess(login.Hash, fsmtest.ProdOffer))
+	o.WantRefused(core.Forbidden, "binddn", o.ApproveAccess(login.Hash, o.ask()))
 }
 
 func TestTwoApprovalsNeedTwoPeople(t *testing.T) {

@@ -60,6 +60,8 @@ func (l *losses) planChildren(basis Basis, most int) (steps []*childStep) {
 		case past == 0:
 			d.verdict = wouldHaveEnded
 		case !d.isChild:
+		case new(l.History.Tokens.Forest.Record(present)).IsTicket():
+			d.verdict = spentTicket
 		case !parentIsBack:
 			d.verdict = parentStaysAway
 		default:

@@ -145,6 +145,43 @@ func TestLoginReturnsWithItsCollectedTokenAndWithoutItsTickets(t *testing.T) {
 	s.WantRefused(core.NotFound, "no such access request", pending)
 }
 
+func TestReturnedLoginRevivesNoTicket(t *testing.T) {
+	const gone, unapproved = "no such access request", "and has 0"
+	for name, tc := range map[string]struct {
+		end        func(token.Hash) core.Command
+		ofApprover bool
+		code       core.Code
+		text       string
+	}{
+		"the approver":        {revoke, true, core.Forbidden, unapproved},
+		"the approver alone":  {revokeAlone, true, core.Forbidden, unapproved},
+		"the requester alone": {revokeAlone, false, core.NotFound, gone},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			auth := s.EnableAuthMount("up")
+			s.MustApply(&ticket.PutOffer{Offer: fsmtest.ProdOffer})
+			amy, bob := s.MustApply(s.PersonLogin(auth, "amy")).Token.Hash, s.MustApply(s.PersonLogin(auth, "bob")).Token.Hash
+			approved := func() (request, approval token.Accessor) {
+				request = s.MustApply(s.RequestAccess(amy, fsmtest.ProdOffer)).Token.Accessor
+				return request, s.MustApply(s.ApproveAccess(bob, request)).Token.Accessor
+			}
+			request, approval := approved()
+			login, want := amy, []string{"1 token returned", "1 child_token ended"}
+			if tc.ofApprover {
+				login, want = bob, want[:1]
+			}
+			s.send("mistake", tc.end(login))
+			s.wantUndo("mistake", want...)
+			s.SnapshotAndRestore()
+			s.WantRefused(tc.code, tc.text, s.CollectAccess(amy, request, approval))
+
+			request, approval = approved()
+			s.MustApply(s.CollectAccess(amy, request, approval))
+		})
+	}
+}
+
 func TestOffersReturnWithTheirNamespace(t *testing.T) {
 	s, team := newSite(t), fsmtest.NamespaceID(1)
 	s.MustApply(fsmtest.NewNamespace(1))
