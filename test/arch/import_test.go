@@ -213,6 +213,8 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/go-kms-wrapping": {"cmd/grove/keyservice"},
 	// The messages of Cloud KMS, for a server on loopback.
 	"cloud.google.com/go/kms": {"tests"},
+	// The client and the server that rely on consents, in a module of their own.
+	"github.com/modelcontextprotocol/go-sdk": {"test/relying"},
 	// They render the chart and decode its objects, in a module of their own.
 	"helm.sh/helm": {"test/helm"}, "k8s.io": {"test/helm"}, "github.com/prometheus-operator": {"test/helm"},
 	// Credentials and signatures for EC2 and the AWS login, and the client of KMS.
