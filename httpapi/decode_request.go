@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/internal/phase"
 )
@@ -59,6 +60,9 @@ func (p *pipeline) decodeRequest(rt *request.Route) error {
 	rq.Op = op
 	if op == acl.Update && rt != nil && rt.Ops[acl.Read].TakesPost {
 		rq.Op = acl.Read
+	}
+	if op == acl.Read && oauthapi.WritesByGet(rt) {
+		rq.Op = acl.Update
 	}
 	if err := cmp.Or(decodePath(rq, rt), checkReach(rq, rt)); err != nil {
 		return err

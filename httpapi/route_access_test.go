@@ -522,7 +522,6 @@ var accesses = []access{
 	{"GET identity/oidc/provider/default/.well-known/openid-configuration", ``, 200, 200, 200},
 	{"GET identity/oidc/provider/default/.well-known/keys", ``, 200, 200, 200},
 	{"GET identity/oidc/provider/default/check", ``, 400, 400, 400},
-	{"GET identity/oidc/provider/default/authorize", ``, 403, 400, 400},
 	{"POST identity/oidc/provider/default/authorize", ``, 403, 400, 400},
 	{"POST identity/oidc/provider/default/register", `{}`, 400, 400, 400},
 	{"POST identity/oidc/provider/default/token", ``, 400, 400, 400},

@@ -21,6 +21,9 @@ const (
 	Public       ClientType = "public"
 )
 
+// maxClientID bounds an ID that an administrator chooses, which each access token has as its audience.
+const maxClientID = 256
+
 // minSecret is the least length of a secret that an administrator chooses. Failed attempts lock no
 // client, so a secret must be too long to guess.
 const minSecret = 32
@@ -56,9 +59,9 @@ func (c *Client) Validate(k *Key) error {
 	switch {
 	case c.Type != Confidential && c.Type != Public:
 		return engine.Invalid("invalid client_type %.64q: use %s or %s", c.Type, Confidential, Public)
-	case invalidClientID(c.ID) || strings.ContainsAny(c.ID, " ,*") || len(c.ID) > setting.MaxKey:
+	case invalidClientID(c.ID) || strings.ContainsAny(c.ID, " ,*") || len(c.ID) > maxClientID:
 		return engine.Invalid("client_id needs at most %d printable ASCII characters, "+
-			"without spaces, commas and asterisks", setting.MaxKey)
+			"without spaces, commas and asterisks", maxClientID)
 	case c.IDTokenTTL < time.Second:
 		return engine.Invalid("id_token_ttl must be at least one second")
 	case c.IDTokenTTL > k.VerificationTTL:

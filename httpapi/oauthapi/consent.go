@@ -2,6 +2,7 @@ package oauthapi
 
 import (
 	"cmp"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -10,7 +11,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -158,7 +158,7 @@ func receiverOf(redirectURI string) string {
 // limitToApproval takes away what the page has not shown. The rights of the person, the resource and the
 // end of the login may have grown while she read it.
 func (c *consent) limitToApproval(rq *request.Context) error {
-	if rq.Op == acl.Read {
+	if rq.Input.HTTP.Method == http.MethodGet {
 		return badRequest("invalid_request", "send %s by POST, so that no link can give a consent", approvedScope)
 	}
 	approved, err := parseScope(rq.Fields.Text(approvedScope))

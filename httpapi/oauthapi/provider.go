@@ -13,6 +13,7 @@ const (
 	// providerURLPath is followed by the name of a provider in its issuer.
 	providerURLPath = "/v1/identity/" + idtoken.ProviderPrefix
 	providerRoute   = "identity/" + idtoken.ProviderPrefix + "{name}"
+	authorizeSuffix = "/authorize"
 	tokenSuffix     = "/token"
 	userInfoSuffix  = "/userinfo"
 )
@@ -30,6 +31,12 @@ func ServesApplications(rt *request.Route) bool {
 	}
 	suffix, _ := strings.CutPrefix(rt.Path, providerRoute)
 	return suffix == tokenSuffix || suffix == userInfoSuffix || suffix == registrationSuffix
+}
+
+// WritesByGet reports whether a GET of rt stands for its POST, with the parameters in the query. OAuth2
+// demands that of the authorization endpoint, which stores a code. rt may be nil.
+func WritesByGet(rt *request.Route) bool {
+	return rt != nil && rt.Path == providerRoute+authorizeSuffix
 }
 
 // provider is an idtoken.Provider with its address.

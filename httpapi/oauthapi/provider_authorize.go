@@ -46,7 +46,7 @@ func (a *api) authorizeRoutes() []request.Route {
 	check := publicDocument(providerRoute+"/check", a.checkClient)
 	check.Ops[acl.Read] = request.Query(clientFields, check.Ops[acl.Read].Run)
 	return []request.Route{check, {
-		Path: providerRoute + "/authorize", Ops: request.Ops{acl.Read: authorize, acl.Update: authorize},
+		Path: providerRoute + authorizeSuffix, Ops: request.Ops{acl.Update: authorize},
 		SingleFields: slices.Sorted(maps.Keys(fields)),
 		PlainFields:  []string{"client_id", "redirect_uri", "scope", "resource", approvedScope, approvedUntil},
 	}}

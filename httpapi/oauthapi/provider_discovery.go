@@ -50,7 +50,7 @@ func (a *api) providerMetadata(rq *request.Context, p *provider) (*wire.Response
 	return &wire.Response{MaxAge: metadataMaxAge, PlainBody: map[string]any{
 		"issuer":                 p.issuer(),
 		"jwks_uri":               p.issuer() + "/.well-known/keys",
-		"authorization_endpoint": p.base + authorizePagePath + p.name + "/authorize",
+		"authorization_endpoint": p.base + authorizePagePath + p.name + authorizeSuffix,
 		"token_endpoint":         p.issuer() + tokenSuffix,
 		"userinfo_endpoint":      p.issuer() + userInfoSuffix,
 		"registration_endpoint":  p.issuer() + registrationSuffix,

@@ -68,6 +68,16 @@ func TestSignIn(t *testing.T) {
 	s.WantNotInLog(code, access, s.ClientSecret)
 }
 
+func TestAuthorizeByGet(t *testing.T) {
+	t.Parallel()
+	s := newSignIn(t)
+	path := defaultProvider + "/authorize?response_type=code&scope=openid&client_id=" + s.ClientID +
+		"&redirect_uri=" + apitest.WikiCallback
+	s.Redeem(s.Call("GET", s.Bob, path, nil, "X-Grove-Consistency", "stale").Want(200).Text("code")).Want(200)
+	s.Get(s.Bob, path+"&redirect_uri=https://other.example/").Want(400).Is("iss", nil)
+	s.Get("", path).Want(403)
+}
+
 func TestTokensEndWithTheLogin(t *testing.T) {
 	t.Parallel()
 	s := newSignIn(t)

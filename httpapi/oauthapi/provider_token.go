@@ -38,7 +38,7 @@ func (a *api) codeRoute() request.Route {
 	}
 	return request.Route{
 		Path: providerRoute + tokenSuffix, Entrance: request.Public,
-		Ops:          request.Ops{acl.Update: request.Write(fields, a.redeemCode)},
+		Ops:          request.Ops{acl.Update: request.Query(fields, a.redeemCode)},
 		SingleFields: slices.Sorted(maps.Keys(fields)),
 		PlainFields:  []string{"grant_type", "client_id", "redirect_uri", "resource"},
 	}

@@ -179,10 +179,11 @@ routes:
       400: The provider, the client or the redirect URI is unknown.
     example: {client_id: <client_id>, redirect_uri: "https://wiki.example.com/callback"}
 
-  - route: GET identity/oidc/provider/{name}/authorize
+  - route: POST identity/oidc/provider/{name}/authorize
     summary: Issues a code with which a client learns who the caller is.
     description: The page at the `authorization_endpoint` calls this route, and sends the browser back with
-      the response. A code works once, within a minute, and on every node.
+      the response. A code works once, within a minute, and on every node. A GET with the parameters in its
+      query has the same effect, and needs the same capability.
     permission: The token must be a person's own login, and an assignment of the client must name her.
     parameters:
       name: (example company) The name of the provider.
@@ -216,20 +217,6 @@ routes:
     errors:
       400: The request or the person was refused. The error has `state`, and has `iss` only if it may be sent
         to the redirect URI. `max_age_violation` asks for a new login.
-    example: {client_id: <client_id>, redirect_uri: "https://wiki.example.com/callback", response_type: code,
-      scope: openid profile, state: af0ifjsldkj}
-
-  - route: POST identity/oidc/provider/{name}/authorize
-    like: GET identity/oidc/provider/{name}/authorize
-    summary: Issues a code, with the parameters in the body.
-    permission: The token must be a person's own login, and an assignment of the client must name her.
-    plain:
-      code: (string; optional) The code. It is absent if a consent awaits its approval.
-      consent: (any; optional) That consent, with `client`, `client_id`, `redirect_host`, `resource`, `uri` and
-        `expire_time`. `policies` lists its rights, `scope` has them as one text, and `withheld` lists those that
-        the person lacks. `calls_grove` tells whether the resource has an AppRole.
-      state: (string) The parameter `state`.
-      iss: (string) The issuer (RFC 9207).
     example: {client_id: <client_id>, redirect_uri: "https://wiki.example.com/callback", response_type: code,
       scope: openid profile, state: af0ifjsldkj}
 
