@@ -7,6 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
@@ -256,6 +260,10 @@ func TestAccessTokensOfAnAdministratorWorkOnlyInTheirPlace(t *testing.T) {
 	}
 	s.ExchangeAsClient(child, "").Want(400)
 	s.Post(child, "auth/people/users/bob/password", obj{"password": "mine"}).Refused(403, "only the token of a login")
+	for _, id := range []string{s.login, consent} {
+		accessor := s.Post(rootID, "auth/token/lookup", obj{"token": id}).Text("data.accessor")
+		s.Post(child, "sys/grove/keys/rotate", obj{"accessor": accessor}).Want(403)
+	}
 	s.AskForCode(child, obj{"scope": "openid"}).Is("error", "access_denied")
 	s.Post(rootID, "auth/token/renew", obj{"token": consent}).Want(400)
 }
@@ -344,6 +352,40 @@ func TestAConsentAndItsChildEnd(t *testing.T) {
 			s.ExchangeAsClient(id, "").Want(400)
 		})
 	}
+}
+
+// useStore collects the uses of tokens.
+type useStore struct {
+	httpapi.Store
+	uses []fsm.Use
+}
+
+func (s *useStore) RecordUse(h token.Hash, at token.Instant) {
+	s.uses = append(s.uses, fsm.Use{Token: h, At: forest.SecondsOf(at)})
+}
+
+func TestThePersonFindsAConsentWithItsLastUse(t *testing.T) {
+	t.Parallel()
+	s, store := newConsentServer(t), new(useStore)
+	s.Configure(apitest.AllEngines, func(c *httpapi.Config) { store.Store, c.Store = c.Store, store })
+	id := s.ConsentToken(s.login, "")
+	wantLastUse := func(want any) {
+		t.Helper()
+		s.Apply(&fsm.RecordUses{Uses: store.uses})
+		list := s.Post(s.login, "sys/grove/own/tokens", obj{"filter": `path == "sys/grove/oauth2/consent/notes/agent"`})
+		keys, _ := list.Want(200).At("data.keys").(arr)
+		if len(keys) != 1 {
+			t.Fatalf("got %s, want one consent", list.Raw)
+		}
+		s.Post(rootID, "auth/token/lookup-accessor", obj{"accessor": keys[0]}).Is("data.last_used", want)
+	}
+	s.Get(id, "sys/mounts").Want(403)
+	wantLastUse(nil)
+	s.introspect(id).Is("active", true)
+	wantLastUse(s.Clock)
+	s.Clock = s.Clock.Add(time.Hour)
+	s.check(id, notesURI, "app/notes/1").Want(200)
+	wantLastUse(s.Clock)
 }
 
 func TestAConsentKeepsTheAddressesAndTheEndOfItsLogin(t *testing.T) {
