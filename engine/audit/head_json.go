@@ -133,6 +133,9 @@ func (w *jsonWriter) outcome(o *Outcome) {
 	w.reflected("replayed", true, o.Replayed)
 	w.reflected("stale", true, o.Stale)
 	w.b = strconv.AppendInt(w.key("status").b, int64(o.Status), 10)
+	if o.Subjects != nil {
+		w.reflected("subjects", o.Subjects, true)
+	}
 	w.number("version", int64(o.Version))
 	if len(o.WrappedValue) > 0 {
 		w.reflected("wrapped_value", o.WrappedValue, true)

@@ -109,8 +109,12 @@ func (id assumedIdentity) Text(s *selector.Selector) string {
 	if value, ok := id[*s]; ok {
 		return value
 	}
-	return unlikelyText
+	return strangerValue
 }
+
+// strangerValue differs from the text that stands for a wildcard in an example, so that a deny on one's own
+// name does not cover the names of all others.
+const strangerValue = unlikelyText + unlikelyText
 
 // ForStranger returns a for an identity that has all values, none of which occurs in a path.
 func (a *ACL) ForStranger() *ACL { return a.For(assumedIdentity{}).ForCreator(assumedIdentity{}) }
@@ -160,71 +164,4 @@ func (t *template) fittingIdentity(path string) assumedIdentity {
 		id[s] = values[1+i]
 	}
 	return id
-}
-
-// FindRootGrant returns a path on which a has a right that can amount to root, with the reason, or
-// two empty texts. inRoot tells whether a is for requests to the root namespace. methods holds the paths
-// of the login methods of that namespace.
-func (a *ACL) FindRootGrant(inRoot bool, methods []string) (path, reason string) {
-	patterns := a.patterns()
-	if a.limits != nil {
-		patterns = a.patternsWithLimits()
-	}
-	patterns = slices.DeleteFunc(patterns, func(p pattern) bool {
-		return p.permission != nil && p.bits&(policy.Create|policy.Update) == 0
-	})
-	if a.root {
-		patterns = append(patterns, pattern{glob: true})
-	}
-	for _, g := range rootGrants {
-		if g.rootOnly && !inRoot {
-			continue
-		}
-		for _, written := range g.patternsWith(methods) {
-			text, glob := strings.CutSuffix(written, "*")
-			route := pattern{text: a.ruled(text), glob: glob}
-			for i := range patterns {
-				if !mayShareStart(route.text, patterns[i].text) {
-					continue
-				}
-				if path, ok := commonPath(&route, &patterns[i]); ok && a.hasRootGrant(&g, path) {
-					return strings.TrimPrefix(path, a.prefix), g.reason
-				}
-			}
-		}
-	}
-	return "", ""
-}
-
-// patternsWith returns the patterns of g with the paths of real login methods. A rule for +/data/* thus
-// does not count as one for the roles of a method at auth/data/.
-func (g *rootGrant) patternsWith(methods []string) (all []string) {
-	for _, written := range g.patterns {
-		rest, ofMethod := strings.CutPrefix(written, "auth/+/")
-		if !ofMethod {
-			all = append(all, written)
-			continue
-		}
-		for _, path := range methods {
-			all = append(all, path+rest)
-		}
-	}
-	return all
-}
-
-// mayShareStart is false if two patterns differ before their first wildcard. It saves most calls of commonPath.
-func mayShareStart(a, b string) bool {
-	a, _, _ = strings.Cut(a, "+")
-	b, _, _ = strings.Cut(b, "+")
-	return strings.HasPrefix(a, b) || strings.HasPrefix(b, a)
-}
-
-func (a *ACL) hasRootGrant(g *rootGrant, ruledPath string) bool {
-	p := new(a.ownPermission(ruledPath, false))
-	if a.limits != nil {
-		p = a.permissionWithinLimits(ruledPath, false)
-	}
-	lacksSudo := g.sudo && p.bits&policy.Sudo == 0
-	limitsPolicies := g.assigns && mayLimitPolicies(p.allowed, p.denied)
-	return p.bits&(policy.Create|policy.Update) != 0 && !lacksSudo && !limitsPolicies
 }

@@ -1,6 +1,9 @@
 package acl
 
-import "github.com/tokengrove/grove/engine"
+import (
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/policy"
+)
 
 // API tells the linter which requests a server has. Without one, the linter compares only rules.
 type API interface {
@@ -28,6 +31,25 @@ type Route struct {
 	Fields map[Operation]engine.Fields
 	// IgnoresPolicies reports that a request needs no token.
 	IgnoresPolicies bool
+	NeedsSudo       bool
+	RootOnly        bool // only the root namespace has the route
+}
+
+// capabilities returns those that the operations of the route can need, other than list.
+func (r *Route) capabilities() (all policy.Capability) {
+	for op := range r.Fields { // order: fills a set
+		switch op {
+		case Read:
+			all |= policy.Read
+		case Create, Update:
+			all |= policy.Create | policy.Update
+		case Patch:
+			all |= policy.Patch
+		case Delete:
+			all |= policy.Delete
+		}
+	}
+	return all
 }
 
 // takesAnyData reports whether the route stores or returns the data of an update as it is.

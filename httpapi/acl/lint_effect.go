@@ -95,9 +95,8 @@ func (l *linter) allRules() []*lintedRule {
 	return l.rules
 }
 
-// decidingRule returns the merged rule that decides about an example path. Its permission is never
-// nil.
-func (l *linter) decidingRule(path string) match {
+// compiled returns the ACL of all rules, without their conditions.
+func (l *linter) compiled() *ACL {
 	if l.acl == nil {
 		var all policy.Policy
 		for _, r := range l.allRules() {
@@ -107,9 +106,16 @@ func (l *linter) decidingRule(path string) match {
 		}
 		l.acl = Compile([]policy.Policy{all})
 	}
+	return l.acl
+}
+
+// decidingRule returns the merged rule that decides about an example path. Its permission is never
+// nil.
+func (l *linter) decidingRule(path string) match {
+	rights := l.compiled()
 	var m match
 	if l.spend(len(path) + len(l.rules)*(1+len(path)/64)/8) {
-		m = l.acl.ruleFor(path, false)
+		m = rights.ruleFor(path, false)
 	}
 	if m.permission == nil {
 		m.permission = &permission{}

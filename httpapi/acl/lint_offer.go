@@ -1,88 +1,134 @@
 package acl
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// lastingGrant describes the routes below a mount whose results stay valid after the token has ended.
-type lastingGrant struct {
-	patterns     []string
-	capabilities policy.Capability
-	result       string
-}
+// endingWrites and endingReads are the starts of the routes below a secrets engine that yield only a lease or
+// nothing secret, and that change nothing. Every other right there outlasts a token.
+var (
+	endingWrites = []string{"creds/", "encrypt/", "hash", "leases", "lookup", "ocsp", "random", "rewrap/", "verify"}
+	endingReads  = []string{
+		"ca", "cert", "config", "creds/", "crl", "issuer", "key", "krl", "metadata/", "ocsp", "public_key", "roles",
+		"static-roles", "subkeys/", "tidy-status", "wrapping_key",
+	}
+)
 
-const readSecrets = "a secret that its holder has read stays valid until it is changed"
+const (
+	amountsToRoot = "can amount to root"
+	readSecrets   = "a secret that its holder has read stays valid until it is changed"
+	madeObjects   = "a certificate, a signature, a key, a secret or a setting that its holder has made or decrypted stays"
+)
 
-var lastingGrants = []lastingGrant{
-	{[]string{"static-creds/+", "export/*", "backup/+"}, policy.Read, readSecrets},
-	{
-		[]string{"role/+/secret-id", "role/+/custom-secret-id"}, policy.Create | policy.Update,
-		"a secret ID stays valid until its own end",
-	},
-	{
-		[]string{
-			"issue/+", "sign/+", "sign-verbatim*", "root/sign-*", "issuer/+/issue/+", "issuer/+/sign*",
-		},
-		policy.Create | policy.Update, "a signature, or a certificate that is not tied to the token, stays valid",
-	},
+// OfferScope is the namespace of an offer, or one below it.
+type OfferScope struct {
+	Prefix string // its path below the namespace of the offer
+	InRoot bool
+	API    API
 }
 
 // OfferRisks returns a text for each rule of the policies that can amount to root, or that yields something
-// that outlasts a token. It knows the mounts of api, but not the routes of plugins.
-func OfferRisks(api API, ps []policy.Policy) (risks []string) {
-	l := &linter{api: api, policies: ps}
-	mounts := api.Mounts("")
-	for _, r := range l.allRules() {
+// that outlasts a token, in one of the scopes.
+func OfferRisks(scopes iter.Seq[OfferScope], ps []policy.Policy) (risks []string) {
+	l := &linter{policies: ps}
+	rules := l.allRules()
+	found := make([]string, len(rules))
+	for s := range scopes {
+		if !l.addRisks(found, s) {
+			break
+		}
+	}
+	for i, r := range rules {
+		if found[i] == "" {
+			continue
+		}
 		if len(risks) >= maxWarnings {
 			return append(risks, "further risks are omitted")
 		}
-		rule := fmt.Sprintf("policy %q, path %q", shorten(r.policy), r.written)
-		if reason, _ := l.rootGrantOf(r); reason != "" {
-			risks = append(risks, rule+" can amount to root, because "+reason)
-		} else if result := l.lastingResult(r, mounts); result != "" {
-			risks = append(risks, rule+" outlasts the token, because "+result)
-		}
+		risks = append(risks, fmt.Sprintf("policy %q, path %q %s", shorten(r.policy), r.written, found[i]))
 	}
 	if l.exhausted() {
-		risks = append(risks, "there are too many rules to judge all of them")
+		risks = append(risks, "there are too many rules or namespaces to judge all of them")
 	}
 	return risks
 }
 
-// lastingResult returns what r yields in one of the mounts that outlasts a token, or "".
-func (l *linter) lastingResult(r *lintedRule, mounts []Mount) string {
-	if r.denies() || !l.spend(len(mounts)) {
-		return ""
-	}
-	for _, mount := range mounts {
-		if _, overlaps := r.intersect(parseShape(mount.Path + "*")); !overlaps {
+// addRisks sets the risk of each rule, unless it has the gravest one. It reports whether another scope could add one.
+func (l *linter) addRisks(found []string, s OfferScope) (more bool) {
+	var admin *Administration
+	var mounts []Mount
+	inScope := parseShape(s.Prefix + "*")
+	for i, r := range l.allRules() {
+		if strings.HasPrefix(found[i], amountsToRoot) || r.denies() || !l.spend(1) {
 			continue
 		}
-		for _, g := range lastingGrantsOf(mount) {
-			reaches := func(pattern string) bool {
-				common, overlaps := r.intersect(parseShape(mount.Path + pattern))
-				if !overlaps || !l.decidingRule(common.example()).grants() {
-					return false
-				}
-				return mount.KVVersion != 0 || len(l.matchingRoutes(common, mount.Path, mount.Routes)) > 0
-			}
-			if r.Capabilities&g.capabilities != 0 && slices.ContainsFunc(g.patterns, reaches) {
-				return g.result
-			}
+		more = true
+		if _, overlaps := r.intersect(inScope); !overlaps {
+			continue
+		}
+		if admin == nil {
+			admin, mounts = NewAdministration(s.API, s.InRoot, nil), s.API.Mounts("") // a collected token creates none
+			l.spend(len(s.API.Routes()) + len(admin.routes))
+		}
+		if strings.Contains(r.segments[0], someValue) {
+			found[i] = amountsToRoot + " or outlast the token, because a template chooses its mount or namespace"
+		} else if reason := l.adminReason(r, admin, s.Prefix); reason != "" {
+			found[i] = amountsToRoot + ", because " + reason
+		} else if result := l.lastingResult(r, mounts, s.Prefix); result != "" {
+			found[i] = cmp.Or(found[i], "outlasts the token, because "+result)
+		}
+	}
+	return more
+}
+
+// adminReason returns why r can amount to root in the namespace at prefix, or "".
+func (l *linter) adminReason(r *lintedRule, admin *Administration, prefix string) string {
+	rights := l.compiled().Below(prefix)
+	l.spend(len(admin.routes))
+	for _, at := range admin.pathsOf(rights, &pattern{text: r.Path, glob: r.Glob}) {
+		if l.spend(len(at.path)+len(l.rules)/8) && admin.grantedBy(rights, at)&r.Capabilities != 0 {
+			return admin.routes[at.route].explain()
 		}
 	}
 	return ""
 }
 
-func lastingGrantsOf(mount Mount) []lastingGrant {
-	switch mount.KVVersion {
-	case 1:
-		return []lastingGrant{{[]string{"*"}, policy.Read, readSecrets}}
-	case 2:
-		return []lastingGrant{{[]string{"data/*"}, policy.Read, readSecrets}}
+// lastingResult returns what r yields in one of the secrets engines that outlasts a token, or "".
+func (l *linter) lastingResult(r *lintedRule, mounts []Mount, prefix string) string {
+	if !l.spend(len(mounts)) {
+		return ""
 	}
-	return lastingGrants
+	for _, mount := range mounts {
+		reaches := func(pattern string) bool {
+			common, overlaps := r.intersect(parseShape(prefix + mount.Path + pattern))
+			return overlaps && l.decidingRule(common.example()).grants()
+		}
+		_, overlaps := r.intersect(parseShape(prefix + mount.Path + "*"))
+		if !overlaps || isAdministrative(mount.Path) || mount.Path == "cubbyhole/" || !l.spend(len(mount.Routes)) {
+			continue
+		}
+		reads := func(rt Route) bool { return r.mayLast(&rt, policy.Read, endingReads) && reaches(rt.Pattern) }
+		writes := func(rt Route) bool { return r.mayLast(&rt, writing, endingWrites) && reaches(rt.Pattern) }
+		switch {
+		case slices.ContainsFunc(mount.Routes, reads):
+			return readSecrets
+		case slices.ContainsFunc(mount.Routes, writes):
+			return madeObjects
+		case len(mount.Routes) == 0 && r.Capabilities&(writing|policy.Read) != 0 && reaches("*"):
+			return "the results of a plugin are not known to end with it"
+		}
+	}
+	return ""
+}
+
+// mayLast reports whether r has one of some capabilities that a route takes, unless the route is among the
+// ending ones.
+func (r *lintedRule) mayLast(rt *Route, some policy.Capability, ending []string) bool {
+	return r.Capabilities&rt.capabilities()&some != 0 && !rt.IgnoresPolicies && startAmong(ending, rt.Pattern) == ""
 }

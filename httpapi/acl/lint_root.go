@@ -8,15 +8,15 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// rootGrant describes the routes with which a writer can obtain all other rights.
+// rootGrant describes routes with which a writer can obtain all other rights, for the warnings of a policy's
+// write. These avoid false alarms. Administration has the whole list.
 type rootGrant struct {
 	patterns []string
 	reason   string
 	sudo     bool   // the rule must have sudo
 	start    string // the text with which the rule's path must start; see NamedStart
 	// assigns says that the writer names policies, which a constraint on parameters can limit.
-	assigns  bool
-	rootOnly bool // the routes exist only in the root namespace
+	assigns bool
 }
 
 const undoReason = "an undo brings revoked tokens and deleted policies back"
@@ -46,11 +46,11 @@ var rootGrants = []rootGrant{
 		patterns: []string{
 			"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force", "sys/storage/raft/snapshot-rehearsal",
 		},
-		reason: "its holder can replace the whole state", sudo: true, rootOnly: true,
+		reason: "its holder can replace the whole state", sudo: true,
 	},
 	{
 		patterns: []string{"sys/grove/undo/+"}, start: "sys/grove/undo/",
-		reason: undoReason, sudo: true, rootOnly: true,
+		reason: undoReason, sudo: true,
 	},
 	{
 		patterns: []string{OffersPath + "/+"}, start: OffersPath,
@@ -65,11 +65,6 @@ func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 	if !slices.Contains([]string{"sys", "auth", "identity", "+"}, area) { // the author of "*" means root
 		return "", false
 	}
-	return l.rootGrantOf(r)
-}
-
-// rootGrantOf is rootReason for any rule, also for one that evidently means root.
-func (l *linter) rootGrantOf(r *lintedRule) (reason string, partial bool) {
 	if r.denies() || r.Capabilities&(policy.Create|policy.Update) == 0 {
 		return "", false
 	}

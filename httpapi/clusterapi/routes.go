@@ -170,7 +170,7 @@ func (a *API) raftRoutes() []request.Route {
 			Ops: request.Ops{acl.Update: request.Query(joinFields, a.joinRaft)},
 		},
 		{
-			Path: "sys/storage/raft/remove-peer",
+			Path: wire.RemovePeerPath,
 			Ops:  request.Ops{acl.Update: request.Query(removePeerFields, a.removePeer)},
 		},
 		{Path: "sys/storage/raft/promote", Ops: request.Ops{acl.Update: a.changeSuffrage(promote)}},

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
@@ -23,6 +24,21 @@ type lintAPI struct {
 // LintAPI returns the routes and mounts of the scope, for a caller that may work with policies.
 func (s ScopeReader) LintAPI() acl.API {
 	return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}}
+}
+
+// OfferScopes yields the namespace of the request, and then all those below it.
+func (rq *Context) OfferScopes(yield func(acl.OfferScope) bool) {
+	for queue := []*namespace.Namespace{rq.Namespace}; len(queue) > 0; queue = queue[1:] {
+		s := acl.OfferScope{Prefix: queue[0].Path[len(rq.Namespace.Path):], InRoot: queue[0].ID == namespace.Root}
+		rq.Inside(queue[0], func() { s.API = rq.Scope().LintAPI() })
+		if !yield(s) {
+			return
+		}
+		rq.State.Namespaces.Children(queue[0].ID, func(child *namespace.Namespace) bool {
+			queue = append(queue, child)
+			return true
+		})
+	}
 }
 
 // VisibleLintAPI is LintAPI without the mounts in which the caller has no right, so that no warning
@@ -114,6 +130,7 @@ func matchesSlash(expression string) bool {
 func appendLintRoutes(all []acl.Route, rt *Route) []acl.Route {
 	described := acl.Route{
 		Fields: map[acl.Operation]engine.Fields{}, IgnoresPolicies: !rt.Entrance.HasCaller() && !rt.Enters(Check),
+		NeedsSudo: rt.Enters(BySudo), RootOnly: rt.Reach == RootOnly,
 	}
 	for op, o := range rt.Ops { // order: fills a map
 		described.Fields[op] = o.Fields

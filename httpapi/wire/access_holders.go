@@ -5,6 +5,9 @@ import "time"
 // AccessHoldersPath is the route that tells who can reach a path, or who has a policy.
 const AccessHoldersPath = "sys/grove/access/holders"
 
+// RemovePeerPath is the route that removes a node, whose audit files a review then still needs.
+const RemovePeerPath = "sys/storage/raft/remove-peer"
+
 // The kinds of holders, in the order of an answer.
 const (
 	HolderGroup     = "group"
@@ -37,6 +40,8 @@ type AccessHolders struct {
 	Changed bool `json:"changed"`
 	// Unseen describes the holders that a review cannot list.
 	Unseen []string `json:"unseen"`
+	// Warnings tell why the answer may not be for the path that the caller has meant.
+	Warnings []string `json:"warnings"`
 }
 
 // AccessHolder is a group, an entity, a role, an offer or a token that can reach a path, or has a policy.
@@ -52,6 +57,10 @@ type AccessHolder struct {
 	Capabilities []string      `json:"capabilities"`
 	Grants       []AccessGrant `json:"grants"`
 	Conditions   []string      `json:"conditions"`
+	// Created is set for a group, an entity and a token.
+	Created time.Time `json:"created,omitzero"`
+	// LastUsed is the last use of a token, or the last login of an entity, as far as the cluster has stored it.
+	LastUsed time.Time `json:"last_used,omitzero"`
 }
 
 // AccessGrant is a policy that gives a holder its access.

@@ -32,6 +32,8 @@ type Record struct {
 	Policies, Limits, Origin []byte
 	// HasCaller reports that the request had a valid token, and Wrapped that it asked for wrapping.
 	HasCaller, Wrapped bool
+	// HasTokenField reports that the data of the request has a field for a token.
+	HasTokenField bool
 
 	node, start []byte // see audit.Trail
 	sequence    uint64
@@ -186,6 +188,11 @@ func (r *Record) locateRequest(c *jsonwalk.Cursor) {
 			r.MountType = c.Unquoted()
 		case "client_id":
 			r.HasCaller = len(c.Value()) > 0
+		case "data":
+			c.Object(func(name []byte) {
+				r.HasTokenField = r.HasTokenField || audit.IsTokenField(string(name))
+				c.Value()
+			})
 		case "wrap_ttl":
 			r.Wrapped = len(c.Value()) > 0
 		default:

@@ -21,10 +21,18 @@ type reviewedServer struct {
 }
 
 func newReviewedServer(t *testing.T) *reviewedServer {
-	server := startDevServer(t)
-	s := &reviewedServer{t, server.addrs[0], server.root, filepath.Join(t.TempDir(), "audit.log")}
-	s.as(s.root, "audit enable file write_timeout=30s file_path="+s.file)
+	s := newUnauditedServer(t)
+	s.enableAudit()
 	return s
+}
+
+func newUnauditedServer(t *testing.T) *reviewedServer {
+	server := startDevServer(t)
+	return &reviewedServer{t, server.addrs[0], server.root, filepath.Join(t.TempDir(), "audit.log")}
+}
+
+func (s *reviewedServer) enableAudit() {
+	s.as(s.root, "audit enable file write_timeout=30s file_path="+s.file)
 }
 
 // as runs a command that must succeed, and returns its output.
@@ -95,6 +103,13 @@ func TestAccessUsedCountsEachWayToASecret(t *testing.T) {
 	s.wantUses("apps/stage/db", "root, root token, copy to, 1")
 	s.wantUses("apps/prod/d", "root, root token, copy from, 1") // the record of a folder lists no secrets
 	s.wantUses("apps/pro")
+	var ofMount, ofFolder review.Used
+	if s.decode("access used apps "+s.file, &ofMount); ofMount.Path != "apps/" || len(ofMount.Uses) == 0 {
+		t.Errorf("got %+v, want the requests of the whole mount", ofMount)
+	}
+	if s.decode("access used app/orders "+s.file, &ofFolder); !strings.Contains(fmt.Sprint(ofFolder.Warnings), "final slash") {
+		t.Errorf("got %+v, want a warning about the slash of a folder", ofFolder)
+	}
 	s.wantUses("app/orders/", "bob, auth/userpass/login/bob, check read, 2")
 }
 
@@ -143,6 +158,33 @@ func TestReviewOfANamespaceHasNobodyFromAbove(t *testing.T) {
 	if s.decode("operator usage -namespace=red "+s.file, &clients); clients.Total.Clients != 2 {
 		t.Errorf("got %+v, want red's person and red's token", clients)
 	}
+}
+
+func TestExportOfATeamNamesNoCreatorFromAbove(t *testing.T) {
+	t.Parallel()
+	s := newReviewedServer(t)
+	s.furnish("")
+	s.as(s.root, "namespace create red")
+	s.furnish("red")
+	file := filepath.Join(t.TempDir(), "boss.hcl")
+	cmdtest.WriteFile(t, file, `path "red/*" { capabilities = ["read", "update", "sudo"] }`)
+	s.as(s.root, "policy write boss "+file)
+	s.as(s.root, "write auth/userpass/users/boss password=pw token_policies=boss")
+	boss := s.as(s.root, "write -field=token auth/userpass/login/boss password=pw")
+	entity := s.as(boss, "token lookup -field=entity_id")
+	s.as(s.as(boss, "token create -namespace=red -field=token -policy=prod"), "kv get -namespace=red apps/prod/db")
+
+	for _, command := range []string{
+		"access used apps/prod/db " + s.file, "operator usage " + s.file, "access unused " + s.file, "access who apps/prod/db",
+	} {
+		got := s.as(s.root, command+" -namespace=red -format=json")
+		if strings.Contains(got, entity) || strings.Contains(got, "auth/userpass") || strings.Contains(got, "boss") {
+			t.Errorf("%s: got %s, want neither the entity nor the login from above", command, got)
+		}
+	}
+	s.wantUses("-namespace=red apps/prod/db", "red/token, red/auth/token/create, read, 1")
+	s.wantUses("red/apps/prod/db",
+		"root, root token, create, 1", "userpass:boss, auth/userpass/login/boss > red/auth/token/create, read, 1")
 }
 
 func TestAccessWhoFollowsPagesAndReportsACut(t *testing.T) {

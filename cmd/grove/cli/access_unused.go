@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -42,8 +44,8 @@ func newAccessUnused(env *process.Env) *cobra.Command {
 
 func reportOfUnused(r *review.Unused) *reviewReport {
 	const title = "Holders without a request"
-	table := newTitledTable(title, "State,Kind,Name,Policies")
-	all := newTitledTable(title, "State,Kind,Name,ID,Owner,Policies,Reason")
+	table := newTitledTable(title, "State,Kind,Name,Created,Policies")
+	all := newTitledTable(title, "State,Kind,Name,ID,Owner,Created,Policies,Reason")
 	for _, h := range r.Holders {
 		name := describeHolder(&wire.AccessHolder{Kind: h.Kind, ID: h.ID, Name: h.Name, EntityName: h.Owner})
 		if h.Kind == review.SecretID {
@@ -53,8 +55,8 @@ func reportOfUnused(r *review.Unused) *reviewReport {
 		if r.Complete && h.Reason != "" {
 			state += ": " + h.Reason
 		}
-		table.add(state, strings.ReplaceAll(h.Kind, "_", " "), name, policies)
-		all.add(h.State, h.Kind, h.Name, h.ID, h.Owner, policies, h.Reason)
+		table.add(state, strings.ReplaceAll(h.Kind, "_", " "), name, auditTime(h.Created), policies)
+		all.add(h.State, h.Kind, h.Name, h.ID, h.Owner, auditTime(h.Created), policies, h.Reason)
 	}
 	out := &reviewReport{Basis: r.Basis, value: r, table: table, csvTable: all}
 	if !r.Complete {
@@ -102,7 +104,7 @@ func addHolder(holders map[[2]string]*review.Holder, row *wire.AccessHolder, pol
 	}
 	key := [2]string{row.Kind, row.ID}
 	if holders[key] == nil {
-		holders[key] = &review.Holder{Kind: row.Kind, ID: row.ID, Name: row.Name}
+		holders[key] = &review.Holder{Kind: row.Kind, ID: row.ID, Name: row.Name, Created: row.Created, LastUsed: row.LastUsed}
 	}
 	h := holders[key]
 	if row.Kind == wire.HolderToken {
@@ -124,7 +126,7 @@ func (s *session) addLoginMethods(all *review.Inventory) error {
 	if err := s.readPage("sys/auth", nil, &methods); err != nil {
 		return err
 	}
-	all.Methods = map[string]string{}
+	all.Methods, all.CreationOf = map[string]string{}, s.creationOfSecretID
 	for _, at := range slices.Sorted(maps.Keys(methods)) {
 		all.Methods["auth/"+at] = methods[at].UUID
 		if methods[at].Type != "approle" {
@@ -147,6 +149,18 @@ func (s *session) addLoginMethods(all *review.Inventory) error {
 		}
 	}
 	return nil
+}
+
+func (s *session) creationOfSecretID(h *review.Holder) (time.Time, error) {
+	a, err := s.write(http.MethodPost, h.Owner+"/secret-id-accessor/lookup", map[string]any{"secret_id_accessor": h.ID})
+	if err != nil {
+		return time.Time{}, err
+	}
+	var found struct {
+		Created time.Time `json:"creation_time"`
+	}
+	err = a.DecodeData(&found)
+	return found.Created, err
 }
 
 // listKeys returns the names in a folder of the API.

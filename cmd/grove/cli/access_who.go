@@ -70,7 +70,7 @@ func (s *session) readHolders(query url.Values) (r *holdersReport, _ error) {
 		}
 		if r == nil {
 			r = &holdersReport{Path: page.Path, Capability: page.Capability, Holders: []wire.AccessHolder{}}
-			r.Basis = review.Basis{Namespace: s.namespaceFolder(), Index: page.Index, Warnings: []string{}}
+			r.Basis = review.Basis{Namespace: s.namespaceFolder(), Index: page.Index, Warnings: wire.OrEmpty(page.Warnings)}
 		}
 		r.Period.Include(page.Time)
 		r.Holders = append(r.Holders, page.Holders...)

@@ -117,9 +117,8 @@ objects:
       policies: (list of string) The policies that it adds to those of the login.
       max_ttl: (seconds) The longest life of a collected token.
       approvals: (integer) The number of people who must approve.
-      risks: (list of string) The rules of the policies that can amount to root, or that yield secrets, secret
-        IDs or certificates that outlast the token. It does not judge plugins or the mounts of child namespaces, and is
-        empty in the list of requests.
+      risks: (list of string) The rules of the policies that can amount to root, or that yield or change
+        something that outlasts the token, also in the namespaces below. It is empty in the list of requests.
   - name: access_request
     summary: A request for an offer, as the caller sees it.
     fields:

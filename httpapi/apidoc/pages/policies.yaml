@@ -95,8 +95,8 @@ routes:
     permission: The pattern of the rule must start with `sys/grove/access/holders`. No wildcard above it
       grants this route.
     parameters:
-      path: A path of the API, or the name of a secret in KV version 2. A name stands for the data of the
-        secret, and for all routes that delete it.
+      path: A path of the API, or the name of a secret in KV version 2. A name stands for all routes of
+        the secret. With a `capability`, it stands for its data and for the routes that delete it.
       capability: One of `create`, `read`, `update`, `patch`, `delete`, `list` and `sudo`. Defaults to any.
       policy: The name of a policy, instead of `path`. The policy need not exist.
       kind: The kinds of holders to list. Defaults to all.
@@ -114,10 +114,14 @@ routes:
         `capabilities`. `when` is `now`, `after_login`, `after_approval` or `can_grant_itself`. Each of its
         `grants` has a `policy`, the `group` or the account or offer (`via`) that gives it, and the pattern of the
         `rule` if the caller may read the policy. `conditions` describes what may still refuse a request,
-        such as rules on parameters, addresses and locks.
+        such as rules on parameters, addresses and locks. A group, an entity and a token have the time `created`.
+        `last_used` is the stored last use of a token, or the last login of an entity. An entity that nobody has named
+        has the name `METHOD:NAME`. For the name of a secret, the capabilities can also be `read metadata`,
+        `write metadata`, `read subkeys`, `undelete` and `configure the mount`.
       next: (string) The value for `after`. It is empty on the last page.
       changed: (boolean) Policies, token roles, offers, groups or entities have changed since the first page.
       unseen: (list of string) Sentences about the holders that a review cannot list.
+      warnings: (list of string) Sentences that tell why the answer may not be for the path that you have meant.
     errors:
       400: The value of `after` belongs to another question, or precedes a restore or a promotion.
       423: The path lies in a locked namespace.

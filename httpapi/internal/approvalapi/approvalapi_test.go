@@ -64,8 +64,8 @@ func newServer(t *testing.T, namespace string) *server {
 	return s
 }
 
-func rule(path, capability string) string {
-	return `path "` + path + `" { capabilities = ["` + capability + `"] }` + "\n"
+func rule(path string, capabilities ...string) string {
+	return `path "` + path + `" { capabilities = ["` + strings.Join(capabilities, `", "`) + `"] }` + "\n"
 }
 
 // call sends a request to the server's namespace.
@@ -427,17 +427,34 @@ func TestOfferNamesItsRisks(t *testing.T) {
 	s.set("sys/mounts/db", obj{"type": "database"})
 	s.set("sys/mounts/v2", obj{"type": "kv-v2"})
 	s.set("sys/auth/apps", obj{"type": "approle"})
+	s.set("sys/namespaces/red", nil)
+	s.set("red/sys/mounts/v2", obj{"type": "kv-v2"})
 	for text, want := range map[string]string{
-		rule("*", "update"):                              "can amount to root",
-		rule("sys/policies/acl/*", "update"):             "can amount to root",
-		rule("kv/prod", "read"):                          "a secret that its holder has read",
-		rule("v2/data/+/db", "read"):                     "a secret that its holder has read",
-		rule("db/*", "read"):                             "a secret that its holder has read",
-		rule("auth/apps/role/web/secret-id", "update"):   "a secret ID",
-		rule("pki/issue/web", "update"):                  "a certificate",
-		rule("db/creds/admin", "read"):                   "",
-		rule("v2/metadata/*", "read"):                    "",
-		rule("kv/prod", "update") + rule("db/*", "deny"): "",
+		rule("red/*", "update"):                         "can amount to root",
+		rule("+/sys/policies/acl/x", "update"):          "can amount to root",
+		rule("red/v2/data/*", "read"):                   "a secret that its holder has read",
+		rule("red/v2/metadata/*", "read"):               "",
+		rule("{{identity.entity.name}}/*", "read"):      "a template chooses",
+		rule("auth/apps/role/+/token-ttl", "update"):    "can amount to root",
+		rule("identity/entity/merge", "update"):         "can amount to root",
+		rule("sys/remount", "update", "sudo"):           "can amount to root",
+		rule("sys/plugins/catalog/*", "update", "sudo"): "can amount to root",
+		rule("sys/grove/join-token", "update", "sudo"):  "can amount to root",
+		rule("sys/grove/keys/rotate", "update", "sudo"): "can amount to root",
+		rule("pki/config/ca", "update"):                 "outlasts the token",
+		rule("db/roles/admin", "update"):                "outlasts the token",
+		rule("kv/prod", "update"):                       "outlasts the token",
+		rule("sys/leases/*", "update"):                  "",
+		rule("*", "update"):                             "can amount to root",
+		rule("sys/policies/acl/*", "update"):            "can amount to root",
+		rule("kv/prod", "read"):                         "a secret that its holder has read",
+		rule("v2/data/+/db", "read"):                    "a secret that its holder has read",
+		rule("db/*", "read"):                            "a secret that its holder has read",
+		rule("auth/apps/role/web/secret-id", "update"):  "a secret ID",
+		rule("pki/issue/web", "update"):                 "a certificate",
+		rule("db/creds/admin", "read"):                  "",
+		rule("v2/metadata/*", "read"):                   "",
+		rule("kv/prod", "list") + rule("db/*", "deny"):  "",
 	} {
 		s.policy("prod", text)
 		r := s.set(offerPath, nil)

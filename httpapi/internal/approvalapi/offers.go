@@ -108,5 +108,5 @@ func risksOf(rq *request.Context, o *fsm.Offer) []string {
 			}
 		}
 	})
-	return acl.OfferRisks(rq.Scope().LintAPI(), policies)
+	return acl.OfferRisks(rq.OfferScopes, policies)
 }

@@ -18,7 +18,7 @@ func ownerAlias(n request.Cluster, id string) (alias string) {
 		}
 		for a := range e.Aliases.All {
 			mt, enabled := v.MountTable().ByAccessor(a.Mount)
-			text := strings.TrimSuffix(strings.TrimPrefix(mt.Path, "auth/"), "/") + ":" + a.Name
+			text := wire.AliasLabel(mt.Path, a.Name)
 			if found, _ := request.FindEntity(v.Root(), strings.TrimSpace(text)); enabled && found.ID == e.ID {
 				alias = text
 				return

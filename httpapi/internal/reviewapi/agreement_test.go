@@ -38,6 +38,7 @@ func TestReviewAgreesWithRealRequests(t *testing.T) {
 	t.Log(verdicts)
 	for _, kind := range []string{
 		wire.HolderEntity, wire.HolderTokenRole, wire.HolderLoginRole, wire.HolderToken, afterApproval + wire.HolderEntity,
+		afterApproval + wire.HolderLoginRole,
 	} {
 		if verdicts[kind+" allowed"] == 0 || verdicts[kind+" refused"] == 0 {
 			t.Errorf("got %v, want allowed and refused requests of each %s", verdicts, kind)
@@ -107,7 +108,8 @@ func (g *generator) populate(n tenant, home string, starts ...string) {
 
 	var entities []string
 	var logins []*apitest.Response
-	for _, name := range []string{"a", "b", "c"} {
+	people := []string{"a", "b", "c"}
+	for _, name := range people {
 		own := g.some(allPolicies)
 		login := n.person(name, append(own, "maker", g.pick("asker", "default")), obj{
 			"policies": g.some(allPolicies[:3]), "metadata": obj{g.pick("team", "team", "other"): g.pick("a", "b")},
@@ -134,10 +136,11 @@ func (g *generator) populate(n tenant, home string, starts ...string) {
 		}).Text("data.id")}
 	}
 	approver := n.person("approver", []string{"approver"}, nil).Text("auth.client_token")
-	for _, login := range logins {
+	for i, login := range logins {
 		if a := collect(n, login.Text("auth.client_token"), approver); a != nil {
 			collected := addToken(a)
 			add(afterApproval+wire.HolderEntity, login.Text("auth.entity_id"), collected)
+			add(afterApproval+wire.HolderLoginRole, "auth/userpass/users/"+people[i], collected)
 			add(afterApproval+wire.HolderToken, login.Text("auth.accessor"), collected)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/holderwalk"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -134,16 +135,23 @@ func (r *review) collectedTokens(h *holderwalk.Holder, l *login) (collected []lo
 		return nil
 	}
 	rights := h.Home.Reader.TokenACL(l.Record, 0)
+	mayAsk := func(path string) bool {
+		updates := func(a *acl.ACL) bool { return a.CapabilitiesOn(path, false)&policy.Update != 0 }
+		if !l.anybody && l.groups == nil {
+			return updates(rights)
+		}
+		return updates(rights.ForStranger()) || slices.ContainsFunc(rights.ForFittingIdentities(path), updates)
+	}
 	for i := range h.Home.Offers {
 		o := &h.Home.Offers[i]
-		if !r.pace() || rights.CapabilitiesOn(wire.RequestAccessPath+o.Name, false)&policy.Update == 0 {
+		if !r.pace() || !mayAsk(wire.RequestAccessPath+o.Name) {
 			continue
 		}
 		rec := *l.Record
 		rec.Path = h.Home.ID.Key(token.RequestPath + o.Name)
 		rec.Policies = wire.Union(l.Policies, o.Policies)
 		rec.Limits = token.Limits{Generations: 1, LoginPolicies: l.Policies}.Pack()
-		collected = append(collected, login{Record: &rec, via: l.via, offer: o})
+		collected = append(collected, login{Record: &rec, via: l.via, offer: o, anybody: l.anybody, groups: l.groups})
 	}
 	return collected
 }
@@ -154,6 +162,10 @@ var methodsOfPeople = []string{"userpass", "ldap", "github", "jwt", "oidc"}
 // isPerson reports whether l is a person's own login, or stands for one.
 func (r *review) isPerson(h *holderwalk.Holder, l *login) (is bool) {
 	switch {
+	case h.Group != nil:
+		return true
+	case h.Entry != nil:
+		return slices.Contains(methodsOfPeople, h.Entry.Mount.Type)
 	case h.Entity != nil:
 		for alias := range h.Entity.Aliases.All {
 			is = is || slices.Contains(methodsOfPeople, r.homes[h.Home].mounts[alias.Mount].Type)

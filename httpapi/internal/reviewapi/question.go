@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -21,6 +22,7 @@ type question struct {
 	namespace *namespace.Namespace // of the policy or the path
 	kinds     []string
 	unseen    []string
+	warnings  []string
 
 	policy string
 
@@ -36,6 +38,8 @@ type probe struct {
 	asked     policy.Capability // any one of them is enough
 	countsAs  policy.Capability // 0 if the capabilities are reported as they are
 	needsSudo bool
+	// sideRight names a right on a secret that neither reads, writes nor deletes its data.
+	sideRight string
 }
 
 func (p *probe) isList() bool { return p.asked == policy.List }
@@ -52,6 +56,8 @@ var unseenHolders = []string{
 	"A token role is judged with each of its policies, and with all listed ones together. In rare cases, " +
 		"another combination grants more.",
 	"The row of a role does not tell who can use that role: ask for the path of its secret IDs, or for auth/token/create/ROLE.",
+	"People who can act as a listed holder are not listed: those who know its password, key or role ID, who can read " +
+		"them in another secret, or who administer its directory, its identity provider, a node or the backups.",
 }
 
 func readQuestion(rq *request.Context, routes *mountview.Table) (*question, error) {
@@ -99,12 +105,7 @@ func (q *question) readPath(rq *request.Context, routes *mountview.Table, path s
 		q.unseen = append(q.unseen, "The answer for a folder omits the rules that name only some paths below it.")
 	}
 	rq.Inside(q.namespace, func() {
-		mt := rq.Scope().MountOf(path + "/")
-		if name, ok := secretName(rq, &mt, path); ok {
-			q.probeSecret(mt.Path, name)
-		} else {
-			err = q.probeRoute(rq, routes, path)
-		}
+		err = q.probePath(rq, routes, path, below)
 	})
 	if err != nil {
 		return err
@@ -116,28 +117,64 @@ func (q *question) readPath(rq *request.Context, routes *mountview.Table, path s
 	return nil
 }
 
-// secretName returns the name of a secret or a folder in KV version 2, unless the path is one of the API.
-func secretName(rq *request.Context, mt *mount.Mount, path string) (name string, ok bool) {
-	if !request.IsVersionedKV(mt) {
-		return "", false
+// probePath takes a path in KV version 2 for the name of a secret, unless it is one of the API. It covers both
+// if a secret has that name too. below is the path of the namespace.
+func (q *question) probePath(rq *request.Context, routes *mountview.Table, path, below string) error {
+	mt := rq.Scope().MountOf(path + "/")
+	if !request.IsVersionedKV(&mt) {
+		return q.probeRoute(rq, routes, path)
 	}
-	name = strings.TrimPrefix(strings.TrimPrefix(path, strings.TrimSuffix(mt.Path, "/")), "/")
-	for _, p := range rq.Node.Engines.Of(mt).Paths {
-		if start, _, hasName := strings.Cut(p.Route.Path, "{"); name == start || (hasName && strings.HasPrefix(name, start)) {
-			return "", false
-		}
+	name := strings.TrimPrefix(strings.TrimPrefix(path, strings.TrimSuffix(mt.Path, "/")), "/")
+	if !isRouteOf(rq, &mt, name) {
+		q.probeSecret(mt.Path, name)
+		return nil
 	}
-	return name, true
+	err := q.probeRoute(rq, routes, path)
+	var exists bool
+	rq.Scope().View(func(v fsm.ScopeView) { _, exists = v.Secrets().Table(mt.UUID).Secret(name) })
+	dataPath := below + mt.Path + acl.KVData + name
+	if exists {
+		q.probeSecret(mt.Path, name)
+		q.warnings = append(q.warnings,
+			"The path is both a route of the API and the name of a secret, and the answer covers both. For the data of "+
+				"that secret alone, ask for "+dataPath+".")
+	} else {
+		q.unseen = append(q.unseen,
+			"The answer is for this one route of the API. For a secret or a folder that has the same name, ask for "+dataPath+".")
+	}
+	return err
 }
 
-// probeSecret covers the routes that read, write or delete a secret. The routes that copy, move and
+// isRouteOf reports whether a path below a mount of KV version 2 is one of the API.
+func isRouteOf(rq *request.Context, mt *mount.Mount, name string) bool {
+	for _, p := range rq.Node.Engines.Of(mt).Paths {
+		if start, _, hasName := strings.Cut(p.Route.Path, "{"); name == start || (hasName && strings.HasPrefix(name, start)) {
+			return true
+		}
+	}
+	return false
+}
+
+// probeSecret covers all routes of a secret. The routes that copy, move and
 // delete folders check the same rights for each secret.
 func (q *question) probeSecret(mountPath, name string) {
-	q.probes = []probe{
+	q.probes = append(q.probes, []probe{
 		{path: mountPath + acl.KVData + name, asked: onOnePath &^ policy.Sudo},
 		{path: mountPath + acl.KVMetadata + name, asked: policy.Delete},
 		{path: mountPath + "delete/" + name, asked: policy.Update, countsAs: policy.Delete},
 		{path: mountPath + "destroy/" + name, asked: policy.Update, countsAs: policy.Delete},
+	}...)
+	if q.capability == "" {
+		q.probes = append(q.probes, []probe{
+			{path: mountPath + acl.KVMetadata + name, asked: policy.Read, sideRight: "read metadata"},
+			{path: mountPath + acl.KVMetadata + name, asked: policy.Create | policy.Update | policy.Patch, sideRight: "write metadata"},
+			{path: mountPath + "subkeys/" + name, asked: policy.Read, sideRight: "read subkeys"},
+			{path: mountPath + "undelete/" + name, asked: policy.Update, sideRight: "undelete"},
+			{path: mountPath + "config", asked: policy.Update, sideRight: "configure the mount"},
+		}...)
+	} else {
+		q.unseen = append(q.unseen, "With a capability, the answer omits those who can only read the metadata or the subkeys "+
+			"of the secret, undelete it, or limit its versions.")
 	}
 	if isFolder := name == "" || strings.HasSuffix(name, "/"); isFolder || q.capability == "list" {
 		q.probes = append(q.probes, probe{path: asFolder(mountPath + acl.KVMetadata + name), asked: policy.List})
@@ -148,6 +185,7 @@ func asFolder(path string) string { return strings.TrimSuffix(path, "/") + "/" }
 
 // probeRoute covers the requests to a path of the API, as the pipeline would authorize them.
 func (q *question) probeRoute(rq *request.Context, routes *mountview.Table, path string) error {
+	served := false
 	for _, p := range []probe{{path: path, asked: onOnePath}, {path: asFolder(path), asked: policy.List}} {
 		asked := &request.Context{
 			Ctx: rq.Ctx, Node: rq.Node, Namespace: rq.Namespace, State: rq.State,
@@ -168,6 +206,11 @@ func (q *question) probeRoute(rq *request.Context, routes *mountview.Table, path
 		}
 		q.anyCase = max(q.anyCase, asked.Auth.CaseInsensitiveFrom)
 		q.probes = append(q.probes, p)
+		served = served || rt != nil
+	}
+	if !served {
+		q.warnings = append(q.warnings, "No route of a mount or of the server has this path, so only gateways and services "+
+			"can check it. Check its spelling and its namespace.")
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -33,7 +34,7 @@ type review struct {
 type home struct {
 	proof       token.PackedProof
 	mounts      map[string]storedMount // by accessor
-	methods     []string               // the paths of the login methods
+	admin       func() *acl.Administration
 	policyNames func() []string
 }
 
@@ -56,11 +57,13 @@ type reviewedPolicy struct {
 type selfGrantKey struct {
 	rights    string // see request.Node.RightsKey
 	hasValues bool   // for templates
+	entity    string // set if its values can name a namespace of the question
 }
 
 // access is what one login has, with the rules that grant it.
 type access struct {
 	capabilities policy.Capability
+	sideRights   []string           // see probe.sideRight
 	rules        []wire.AccessGrant // without groups
 	conditions   []string
 }
@@ -74,10 +77,8 @@ func newReview(rq *request.Context, q *question, scopes []*holderwalk.Scope) *re
 		h := &home{proof: s.Reader.AssumedProof(), mounts: map[string]storedMount{}}
 		for mt, stored := range s.State.Mounts {
 			h.mounts[mt.Accessor] = storedMount{mt, stored}
-			if mt.Auth() && mt.Path != request.TokenMount {
-				h.methods = append(h.methods, mt.Path)
-			}
 		}
+		h.admin = sync.OnceValue(func() *acl.Administration { return administrationOf(s) })
 		h.policyNames = sync.OnceValue(func() (names []string) {
 			s.Reader.View(func(v fsm.ScopeView) { names = v.Rules().PolicyNames() })
 			return names
@@ -85,6 +86,17 @@ func newReview(rq *request.Context, q *question, scopes []*holderwalk.Scope) *re
 		r.homes[s] = h
 	}
 	return r
+}
+
+func administrationOf(s *holderwalk.Scope) *acl.Administration {
+	var aliasRoles []string
+	s.State.Roles(func(name string, r role.Role) bool {
+		if len(r.AllowedEntityAliases) > 0 {
+			aliasRoles = append(aliasRoles, name)
+		}
+		return true
+	})
+	return acl.NewAdministration(s.Reader.LintAPI(), s.Path == "", aliasRoles)
 }
 
 // pace lets other requests have their turns, and reports whether the review may go on.
@@ -112,13 +124,16 @@ func (r *review) appendRows(rows []wire.AccessHolder, h *holderwalk.Holder) []wi
 		reaches.add(h, &l, r.accessOf(h, &l))
 		grantsItself.add(h, &l, r.selfGrant(h, &l))
 	}
+	if h.Role != nil && len(h.Role.AllowedEntityAliases) > 0 && r.q.policy == "" {
+		bySelfGrant.add(h, &login{Record: r.assumedToken(h.Home, nil, "")}, &access{conditions: []string{acl.AliasReason}})
+	}
 	rows = r.appendRow(rows, h, &direct)
 	if asksForOneThing := r.q.capability != "" || r.q.policy != ""; asksForOneThing && direct.found() {
 		return rows
 	}
 	for _, l := range logins {
 		for _, collected := range r.collectedTokens(h, &l) {
-			if a := r.accessOf(h, &collected); a != nil && (!direct.found() || a.capabilities&^direct.capabilities != 0) {
+			if a := r.accessOf(h, &collected); a != nil && !direct.covers(a) {
 				approved.add(h, &collected, a)
 			}
 			if !bySelfGrant.found() {
@@ -149,7 +164,11 @@ func (r *review) accessToPath(h *holderwalk.Holder, l *login) (found *access) {
 	}
 	add := func(p *probe, bound *acl.ACL, granted policy.Capability) {
 		found = cmp.Or(found, new(access))
-		found.capabilities |= cmp.Or(p.countsAs, granted)
+		if p.sideRight != "" {
+			found.sideRights = append(found.sideRights, p.sideRight)
+		} else {
+			found.capabilities |= cmp.Or(p.countsAs, granted)
+		}
 		r.addRules(found, h.Home, l, bound, probe{path: p.path, asked: granted}, r.q.anyCase)
 	}
 	for i := range r.q.probes {
@@ -224,20 +243,23 @@ func (r *review) selfGrant(h *holderwalk.Holder, l *login) *access {
 	if r.q.policy != "" {
 		return nil
 	}
-	key := selfGrantKey{r.rq.Node.RightsKey(l.Record), l.Login.Entity != "" || l.anybody || l.groups != nil}
+	scopes := r.scopes[slices.Index(r.scopes, h.Home):]
+	key := selfGrantKey{rights: r.rq.Node.RightsKey(l.Record), hasValues: l.Login.Entity != "" || l.anybody || l.groups != nil}
+	if len(scopes) > 1 {
+		key.entity = l.Login.Entity
+	}
 	found, known := r.selfGrants[key]
 	if known {
 		return found
 	}
-	for _, s := range r.scopes[slices.Index(r.scopes, h.Home):] {
+	for _, s := range scopes {
 		rights := s.Reader.TokenACL(l.Record, 0)
-		if key.hasValues {
+		if needsOwnValues := s != h.Home && key.entity != ""; key.hasValues && !needsOwnValues {
 			rights = rights.ForStranger()
 		}
-		if path, reason := rights.FindRootGrant(s.Path == "", r.homes[s].methods); path != "" {
-			found = new(access)
-			r.addRules(found, h.Home, l, rights, probe{path: path, asked: policy.Create | policy.Update}, 0)
-			found.conditions = []string{reason}
+		if g := rights.FindRootGrant(r.homes[s].admin()); g != nil {
+			found = &access{conditions: []string{g.Reason}}
+			r.addRules(found, h.Home, l, rights, probe{path: g.Path, asked: g.Capabilities}, 0)
 			break
 		}
 	}

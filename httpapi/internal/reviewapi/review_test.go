@@ -1,6 +1,7 @@
 package reviewapi_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -81,16 +82,59 @@ func TestNameOfASecretCoversItsRoutes(t *testing.T) {
 	for name, text := range map[string]string{
 		"reader": rule("secret/data/prod/*", "read"), "mistaken": rule("secret/prod/*", "read"),
 		"eraser": rule("secret/destroy/*", "update"), "browser": rule("secret/metadata/*", "list", "read"),
+		"keeper": rule("secret/metadata/*", "patch") + rule("secret/subkeys/*", "read") + rule("secret/undelete/*", "update"),
 	} {
 		n.policy(name, text)
 		n.token(name, obj{"policies": name})
 	}
 	const reader = "token token-reader now read reader:::secret/data/prod/*"
-	n.wantRows(root, "path=secret/prod/db", reader, "token token-eraser now delete eraser:::secret/destroy/*")
+	n.wantRows(root, "path=secret/prod/db", reader, "token token-eraser now delete eraser:::secret/destroy/*",
+		"token token-browser now read metadata browser:::secret/metadata/*",
+		"token token-keeper now read subkeys,undelete,write metadata "+
+			"keeper:::secret/metadata/* keeper:::secret/subkeys/* keeper:::secret/undelete/*")
+	n.wantRows(root, "path=secret/prod/db&capability=read", reader)
 	n.wantRows(root, "path=secret/data/prod/db", reader)
 	n.wantRows(root, "path=secret/prod&capability=list", "token token-browser now list browser:::secret/metadata/*")
 	if got := n.page(root, "path=secret/prod/db", "").Path; got != "secret/data/prod/db" {
 		t.Errorf("got the path %q, want that of the data", got)
+	}
+}
+
+func TestPathWithTwoReadingsOrNone(t *testing.T) {
+	n := newRoot(t)
+	n.set("sys/mounts/secret", obj{"type": "kv", "options": obj{"version": "2"}})
+	n.policy("reader", rule("secret/data/*", "read"))
+	n.token("reader", obj{"policies": "reader"})
+	wantText := func(path, field, want string) {
+		t.Helper()
+		if got := fmt.Sprint(n.Get(root, holders+"?path="+path).At("data." + field)); !strings.Contains(got, want) {
+			t.Errorf("%s: the %s are %s, want %q", path, field, got, want)
+		}
+	}
+	for _, name := range []string{"config", "metadata/x", "delete/x", "destroy/x", "subkeys/x", "undelete/x", "data/x"} {
+		wantText("secret/"+name, "unseen", "ask for secret/data/"+name)
+		n.set("secret/data/"+name, obj{"data": obj{"a": "b"}})
+		wantText("secret/"+name, "warnings", "ask for secret/data/"+name)
+		n.wantRows(root, "capability=read&path=secret/"+name, "token token-reader now read reader:::secret/data/*")
+	}
+	for _, path := range []string{"SECRET/db", "nomount/x", "sys/nothing", "auth/userpass/nothing"} {
+		wantText(path, "warnings", "No route")
+	}
+	for _, path := range []string{"secret/db", "secret/data/db", "secret", "kv", "kv/a", "sys/audit", "auth/userpass/users/"} {
+		n.Get(root, holders+"?path="+path).Is("data.warnings", []any{})
+	}
+}
+
+func TestPersonWithoutANameIsShownByTheAlias(t *testing.T) {
+	n := newRoot(t)
+	n.policy("dba", rule("kv/*", "read"))
+	n.set("auth/userpass/users/ivy", obj{"password_hash": passwordHash, "token_policies": "dba"})
+	n.call("POST", "", "auth/userpass/login/ivy", obj{"password": "pw"}).Want(200)
+	n.wantRows(root, "path=kv/a&kind=entity", "entity userpass:ivy after_login read dba::auth/userpass/users/ivy:kv/*")
+	for _, h := range n.review(root, "policy=dba") {
+		if h.EntityName != "userpass:ivy" {
+			t.Errorf("got %+v, want the owner userpass:ivy", h)
+		}
 	}
 }
 
@@ -122,8 +166,10 @@ func TestHoldersThatCanGrantThemselves(t *testing.T) {
 	n.token("narrowed", obj{"policies": "author", "allow": []string{"read:kv/other"}})
 	const reason = " a policy of any name can grant every path"
 	const author = "token token-author can_grant_itself author:::sys/policies/acl/*" + reason
-	n.wantRows(root, "path=kv/a", author)
-	n.wantRows(root, "path=red/kv/a", author, "token token-red can_grant_itself red:::red/*"+reason)
+	const limited = "token token-limited can_grant_itself limited:::auth/userpass/users/* " +
+		"a role or an account of any name can have every policy the policy limited has allowed_parameters: password"
+	n.wantRows(root, "path=kv/a", author, limited)
+	n.wantRows(root, "path=red/kv/a", author, limited, "token token-red can_grant_itself red:::red/*"+reason)
 	red.wantRows(root, "path=kv/a")
 
 	rows := n.review(root, "path=kv/a&capability=read")
@@ -144,11 +190,15 @@ func TestOffersGiveAccessAfterApproval(t *testing.T) {
 	amy := n.person("amy", []string{"asker"}, nil).Text("auth.client_token")
 	n.person("barred", []string{"asker", "barred"}, nil)
 	n.person("stranger", nil, nil)
+	n.set("identity/group", obj{"name": "oncall", "policies": "asker"})
+	n.set("sys/auth/approle", obj{"type": "approle"})
+	n.set("auth/approle/role/program", obj{"token_policies": "asker"})
 	n.token("program", obj{"policies": "asker"})
 	n.Post(amy, wire.RequestAccessPath+"prod", obj{"reason": "its ticket is no holder"}).Want(200)
 
 	const byOffer = " after_approval read dba::sys/grove/access/offers/prod:kv/prod/db"
-	n.wantRows(root, "path=kv/prod/db", "entity amy"+byOffer, "token userpass-amy"+byOffer,
+	n.wantRows(root, "path=kv/prod/db", "entity amy"+byOffer, "token userpass-amy"+byOffer, "login_role amy"+byOffer,
+		"group oncall"+byOffer,
 		"offer prod after_approval read dba:::kv/prod/db",
 		"offer admin after_approval admin:::sys/policies/acl/* a policy of any name can grant every path")
 	n.wantRows(root, "policy=dba&kind=offer,entity", "offer prod after_approval dba:::",

@@ -63,7 +63,7 @@ func listHolders(rq *request.Context, routes *mountview.Table) (*wire.Response, 
 		return nil, err
 	}
 	page := &wire.AccessHolders{
-		Path: q.shownPath, Policy: q.policy, Capability: q.capability, Unseen: q.unseen,
+		Path: q.shownPath, Policy: q.policy, Capability: q.capability, Unseen: q.unseen, Warnings: wire.OrEmpty(q.warnings),
 		Index: rq.Names().ShownIndex(start.Index), Time: rq.Clock().Time(rq.State.Now), Holders: []wire.AccessHolder{},
 	}
 	r, deadline := newReview(rq, q, walk.Scopes), time.Now().Add(maxPageTime)

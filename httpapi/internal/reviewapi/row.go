@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -19,6 +20,7 @@ import (
 type row struct {
 	when         string
 	capabilities policy.Capability
+	sideRights   []string
 	grants       []wire.AccessGrant
 	conditions   []string
 	owner        identity.Entity
@@ -27,6 +29,12 @@ type row struct {
 
 func (w *row) found() bool { return w.logins > 0 }
 
+// covers reports whether the row has all that a has.
+func (w *row) covers(a *access) bool {
+	isNew := func(right string) bool { return !slices.Contains(w.sideRights, right) }
+	return w.found() && a.capabilities&^w.capabilities == 0 && !slices.ContainsFunc(a.sideRights, isNew)
+}
+
 // add adds the access of a login, which may be nil, and finds the sources of its policies.
 func (w *row) add(h *holderwalk.Holder, l *login, a *access) {
 	if a == nil {
@@ -34,6 +42,7 @@ func (w *row) add(h *holderwalk.Holder, l *login, a *access) {
 	}
 	w.logins++
 	w.capabilities |= a.capabilities
+	w.sideRights = append(w.sideRights, a.sideRights...)
 	w.conditions = append(w.conditions, a.conditions...)
 	groups := l.groups
 	if l.Login.Entity != "" {
@@ -73,15 +82,29 @@ func (r *review) appendRow(rows []wire.AccessHolder, h *holderwalk.Holder, w *ro
 		Kind: h.Kind, ID: h.ID, Name: h.Name, Namespace: r.pathTo(h.Home), When: w.when,
 		Capabilities: wire.OrEmpty(acl.CapabilityNames(w.capabilities)), Grants: []wire.AccessGrant{},
 	}
+	slices.Sort(w.sideRights)
+	shown.Capabilities = append(shown.Capabilities, slices.Compact(w.sideRights)...)
+	shown.LastUsed = r.timeOf(w.owner.LastLogin)
+	if h.Group != nil {
+		shown.Created = r.timeOf(h.Group.Created)
+	}
+	if e := h.Entity; e != nil {
+		shown.Name, shown.Created = r.labelOf(h.Home, e), r.timeOf(e.Created)
+	}
 	if rec := h.Token; rec != nil {
+		var status fsm.TokenStatus
+		h.Home.Reader.View(func(v fsm.ScopeView) { status = v.Tokens().Status(rec.Hash, r.rq.State.Now) })
+		shown.Created, shown.LastUsed = r.timeOf(rec.Created), r.timeOf(status.LastUsed)
 		shown.ID, shown.Name = string(rec.Accessor), cmp.Or(rec.FullName, rec.DisplayName)
-		shown.EntityID = rec.Login.Entity
-		w.conditions = append(w.conditions, r.tokenConditions(h)...)
+		if r.rq.InRoot() { // elsewhere, an entity that the namespace lacks may be one from above
+			shown.EntityID = rec.Login.Entity
+		}
+		w.conditions = append(w.conditions, tokenConditions(rec, &status)...)
 	} else if w.owner.Disabled {
 		w.conditions = append(w.conditions, "suspended: the entity is disabled")
 	}
 	if !w.owner.ID.IsZero() {
-		shown.EntityID, shown.EntityName = w.owner.ID.String(), w.owner.Name
+		shown.EntityID, shown.EntityName = w.owner.ID.String(), r.labelOf(h.Home, &w.owner)
 	}
 	slices.SortFunc(w.grants, func(a, b wire.AccessGrant) int {
 		return cmp.Or(strings.Compare(a.Policy, b.Policy), strings.Compare(a.Group, b.Group),
@@ -93,13 +116,30 @@ func (r *review) appendRow(rows []wire.AccessHolder, h *holderwalk.Holder, w *ro
 	return append(rows, shown)
 }
 
+// timeOf returns the zero time for an unknown one.
+func (r *review) timeOf(at token.Instant) time.Time {
+	if at == 0 {
+		return time.Time{}
+	}
+	return r.rq.Clock().Time(at)
+}
+
+// labelOf returns the name of an entity, or its first alias as METHOD:NAME if nobody has named it.
+func (r *review) labelOf(home *holderwalk.Scope, e *identity.Entity) string {
+	if wire.IsGeneratedEntityName(e.Name) {
+		for alias := range e.Aliases.All {
+			if mt, enabled := r.homes[home].mounts[alias.Mount]; enabled {
+				return wire.AliasLabel(mt.Path, alias.Name)
+			}
+		}
+	}
+	return e.Name
+}
+
 // tokenConditions describes the gates other than the policies that may refuse a token. It names no lock,
 // because that may belong to a namespace above.
-func (r *review) tokenConditions(h *holderwalk.Holder) (conditions []string) {
-	rec := h.Token
-	var status fsm.TokenStatus
-	h.Home.Reader.View(func(v fsm.ScopeView) { status = v.Tokens().Status(rec.Hash, r.rq.State.Now) })
-	suspension := request.Admission{Status: &status, Waived: ^request.SetOf(request.EntityGate, request.LockGate)}
+func tokenConditions(rec *token.Record, status *fsm.TokenStatus) (conditions []string) {
+	suspension := request.Admission{Status: status, Waived: ^request.SetOf(request.EntityGate, request.LockGate)}
 	if _, err := suspension.Pass(); err != nil {
 		conditions = append(conditions, "suspended: the token is locked, or its entity is disabled or deleted")
 	}

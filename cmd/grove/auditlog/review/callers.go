@@ -11,13 +11,31 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Entity is a present entity.
 type Entity struct {
-	ID     string
-	Name   string
-	Merged []string `json:"merged_entity_ids"`
+	ID      string
+	Name    string
+	Merged  []string `json:"merged_entity_ids"`
+	Aliases []Alias
+}
+
+// Alias is an account of an entity.
+type Alias struct {
+	Name      string
+	MountPath string `json:"mount_path"` // "" if the login method was disabled
+}
+
+// label returns the name of an entity, or its first alias as METHOD:NAME if nobody has named it.
+func (e *Entity) label() string {
+	for _, a := range e.Aliases {
+		if a.MountPath != "" && wire.IsGeneratedEntityName(e.Name) {
+			return wire.AliasLabel(a.MountPath, a.Name)
+		}
+	}
+	return e.Name
 }
 
 // entities holds the present entities by their IDs, and by the IDs that were merged into them.
@@ -71,6 +89,17 @@ func homeOf(e *audit.Entry) namespace.ID {
 		return namespace.Of(path)
 	}
 	return namespace.ID(e.Request.Namespace.ID)
+}
+
+// homeOfOwner returns the namespace of an entity for which the caller counts. That may lie above the
+// namespace of the token, where the entity has first appeared in its origin.
+func homeOfOwner(e *audit.Entry, owner string) namespace.ID {
+	for _, step := range slices.Concat(e.Auth.Origin...) {
+		if step.Owner == owner && step.Path != "" {
+			return namespace.Of(step.Path)
+		}
+	}
+	return homeOf(e)
 }
 
 // sinceLogin returns the steps from the caller's nearest login to its token. Without a login, it

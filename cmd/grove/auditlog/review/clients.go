@@ -69,7 +69,7 @@ func CountClients(ctx context.Context, files *auditlog.Files, q Query) (*Clients
 			return err
 		}
 		if c, counts := clientOf(e); counts {
-			active[activity{c, month, methodOf(e.Auth)}] = true
+			active[activity{c, month, methodOf(e.Auth, c.home)}] = true
 			if c.entity != "" {
 				homes[c.home] = true
 			}
@@ -80,6 +80,8 @@ func CountClients(ctx context.Context, files *auditlog.Files, q Query) (*Clients
 		return nil, err
 	}
 	buckets := r.fillBuckets(active, r.readEntitiesOrWarn(homes))
+	r.basis.Unseen = append(r.basis.Unseen,
+		"As in Vault, a token is no client if it sends no request itself, and only others look it up or introspect it.")
 	result := &Clients{Basis: r.basis, ByMonth: []Count{}, ByMethod: []Count{}}
 	for _, b := range slices.SortedFunc(maps.Keys(buckets), compareBuckets) {
 		switch n := countOf(b, buckets[b]); {
@@ -101,7 +103,7 @@ func clientOf(e *audit.Entry) (c client, counts bool) {
 		return c, false
 	}
 	if a.EntityID != "" {
-		return client{home: homeOf(e), entity: a.EntityID}, true
+		return client{home: homeOfOwner(e, a.EntityID), entity: a.EntityID}, true
 	}
 	return client{home: homeOf(e), policies: e.Request.ClientID}, e.Request.ClientID != ""
 }
@@ -109,13 +111,14 @@ func clientOf(e *audit.Entry) (c client, counts bool) {
 // loginPath matches the path of a login, with that of its method as the first group.
 var loginPath = lazyregexp.New(`^(auth/.+?/)(?:login|oidc/callback)(?:/.*)?$`)
 
-// methodOf returns the login method that has given the caller its entity.
-func methodOf(caller *audit.Auth) string {
+// methodOf returns the login method that has given the caller its entity. A login in another namespace
+// than the client's home has only led to its creator.
+func methodOf(caller *audit.Auth, home namespace.ID) string {
 	line := sinceLogin(caller)
 	if len(line) == 0 {
 		return "unknown"
 	}
-	if line[0].Kind != token.LoginStep || line[0].Owner != caller.EntityID {
+	if line[0].Kind != token.LoginStep || line[0].Owner != caller.EntityID || namespace.Of(line[0].Path) != home {
 		return "auth/token/"
 	}
 	return loginPath.ReplaceAllString(namespace.NameOf(line[0].Path), "$1")

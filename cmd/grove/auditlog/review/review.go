@@ -7,6 +7,7 @@ package review
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"hash/maphash"
 	"maps"
@@ -17,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Query describes the cluster that has written the files.
@@ -51,6 +53,7 @@ type reader struct {
 	basis      Basis
 	summary    *auditlog.Summary
 	namespaces map[namespace.ID]string // the paths of those that the files name
+	removed    []string                // the nodes whose removal the files record
 }
 
 func newReader(q Query) *reader {
@@ -81,6 +84,11 @@ func (r *reader) scan(ctx context.Context, files *auditlog.Files, visit func(*au
 				return err
 			}
 		}
+		if string(record.Path) == wire.RemovePeerPath {
+			if err := r.noteRemoval(record); err != nil {
+				return err
+			}
+		}
 		return visit(record)
 	}})
 	if err != nil {
@@ -90,7 +98,7 @@ func (r *reader) scan(ctx context.Context, files *auditlog.Files, visit func(*au
 		r.basis.Index = auditlog.Outcome(e).Index
 	}
 	b := &r.basis
-	b.Gaps = r.summary.Gaps(r.Nodes, time.Time{}, r.Now)
+	b.Gaps = r.summary.Gaps(slices.Concat(r.Nodes, r.removed), time.Time{}, r.Now)
 	b.Complete = !r.summary.LacksRecords() && !r.hasGap(auditlog.NoRecords)
 	b.Warnings = append(b.Warnings, auditlog.Problems(r.summary.Files)...)
 	isReviewed := func(path string) bool { return strings.HasPrefix(path, r.Namespace) }
@@ -98,6 +106,33 @@ func (r *reader) scan(ctx context.Context, files *auditlog.Files, visit func(*au
 		b.Warnings = append(b.Warnings, "the files have no request in the namespace "+r.Namespace+": check its path")
 	}
 	return r.summary.RequireRecords()
+}
+
+// noteRemoval makes the files of a removed node as necessary as those of a member.
+func (r *reader) noteRemoval(record *auditlog.Record) error {
+	e, err := r.decode(record)
+	if err != nil {
+		return err
+	}
+	// A removal may have taken effect although it has ended with an error of the server.
+	if outcome := auditlog.Outcome(e); outcome.Status/100 != 4 {
+		r.removed = append(r.removed, cmp.Or(outcome.Object, "a removed node"))
+	}
+	return nil
+}
+
+// sharedPeriod returns the time that the files of all members share, as far as those of the removed nodes go back.
+func (r *reader) sharedPeriod() auditlog.Period {
+	shared := r.summary.Shared(r.Nodes)
+	for _, node := range r.removed {
+		if first := r.summary.Shared([]string{node}).First; first.After(shared.First) {
+			shared.First = first
+		}
+	}
+	if shared.Last.Before(shared.First) {
+		return auditlog.Period{}
+	}
+	return shared
 }
 
 func (r *reader) hasGap(reason auditlog.GapReason) bool {

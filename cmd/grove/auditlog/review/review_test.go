@@ -33,6 +33,8 @@ func queryOf(nodes ...string) Query {
 
 func TestOnlyFilesWithoutAGapShowDisuse(t *testing.T) {
 	a, b := record("a", 1, 1, 2, "former")+record("a", 1, 2, 9, "former"), record("b", 1, 7, 4, "former")
+	removal := strings.NewReplacer("apps/data/prod/db", "sys/storage/raft/remove-peer", `"status"`, `"object":"b","status"`).
+		Replace(record("a", 1, 3, 10, "former"))
 	for name, c := range map[string]struct {
 		files string
 		nodes []string
@@ -42,6 +44,8 @@ func TestOnlyFilesWithoutAGapShowDisuse(t *testing.T) {
 		"rotated second node": {a + b + record("b", 1, 8, 6, "former"), []string{"a", "b"}, "unused 4-6"},
 		"repeated files":      {a + a, []string{"a"}, "unused 1-9"},
 		"missing node":        {a, []string{"a", "b"}, "unknown 1-1"},
+		"removed node":        {a + removal, []string{"a"}, "unknown 1-10"},
+		"its files are given": {a + b + removal, []string{"a"}, "unused 4-10"},
 		"unknown members":     {a, nil, "unknown 1-1"},
 		"missing record":      {a + record("a", 1, 4, 10, "former"), []string{"a"}, "unknown 1-10"},
 		"restart":             {a + record("a", 11, 1, 12, "former"), []string{"a"}, "unknown 1-12"},
@@ -100,5 +104,15 @@ func TestUsesOfSeveralNodesCountOnce(t *testing.T) {
 	}
 	if u := r.Uses[0]; u.Name != "Amy" || u.Requests != 2 || u.First.Day() != 2 || u.Last.Day() != 5 {
 		t.Errorf("got %+v, want two requests of Amy from the 2nd to the 5th", u)
+	}
+}
+
+func TestStoredUseThatTheFilesLackIsUnknown(t *testing.T) {
+	for day, want := range map[int]string{-5: "unused", 5: "unknown", 40: "unknown"} {
+		h := &Holder{Kind: wire.HolderToken, ID: "key", LastUsed: time.Date(2027, 1, day, 0, 0, 0, 0, time.UTC)}
+		r, err := FindUnused(t.Context(), filesOf(record("a", 1, 1, 9, "amy")), queryOf("a"), Inventory{Holders: []*Holder{h}})
+		if err != nil || len(r.Holders) != 1 || r.Holders[0].State != want {
+			t.Errorf("day %d: got %+v and %v, want the state %s", day, r, err, want)
+		}
 	}
 }

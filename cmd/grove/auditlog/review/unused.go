@@ -1,15 +1,15 @@
 package review
 
 import (
+	"bytes"
 	"context"
 	"path"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm/namespace"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -20,6 +20,8 @@ const SecretID = "secret_id"
 type Inventory struct {
 	Holders []*Holder
 	Methods map[string]string // the UUIDs of the login methods by their paths, such as auth/ldap/
+	// CreationOf returns the time at which a secret ID was made. It costs a request, so only idle ones are asked for.
+	CreationOf func(secretID *Holder) (time.Time, error)
 }
 
 // Holder is an entity, a group, a role, a token or a secret ID.
@@ -30,6 +32,9 @@ type Holder struct {
 	Owner    string   `json:"owner"` // of a token, the name of its entity; of a secret ID, the path of its role
 	Policies []string `json:"policies"`
 	Groups   []string `json:"-"` // that give policies to an entity
+	// Created and LastUsed are as in wire.AccessHolder. A role has no time of creation.
+	Created  time.Time `json:"created,omitzero"`
+	LastUsed time.Time `json:"last_used,omitzero"`
 }
 
 // Unused lists the holders without a request. Its period is the time that the files of all nodes cover.
@@ -48,49 +53,148 @@ type Idle struct {
 	Reason string `json:"reason"` // why it is unknown
 }
 
-// FindUnused returns the holders of which the files have no request, successful or not. A request
-// also counts for the credentials that its token descends from, because it may depend on them.
+var unseenIdleness = []string{
+	"Batch tokens and the holders of the namespaces below are not listed.",
+	"An entity is not listed if its policies come only from a directory or from the role of its login.",
+	"A holder may be needed without a request to Grove: for a JWT that services verify themselves, for the answers in " +
+		"the cache of an agent or a gateway, for a stream that was opened earlier, and for its leases and certificates.",
+	"A failed login names no holder, and a request that a rate limit refuses may have no record.",
+	"A role has no time of creation, so one that was created after the period may be listed as unused.",
+	"A node that has left the cluster without a request, as by the cleanup of dead servers, is not missed if its files are.",
+}
+
+// FindUnused returns the holders of which the files have no request, successful or not. A request also counts
+// for a token whose value it sends, and for the credentials that its tokens descend from, because it may depend
+// on them. It does so in whichever namespace it is sent.
 func FindUnused(ctx context.Context, files *auditlog.Files, q Query, all Inventory) (*Unused, error) {
-	r, tokens, seen := newReader(q), newTokenSet(), newSightings()
-	err := r.scan(ctx, files, func(record *auditlog.Record) error {
-		if !r.addresses(record) || !tokens.add(record) {
-			return nil
-		}
-		e, err := r.decode(record)
-		if err == nil {
-			seen.add(e)
-		}
-		return err
-	})
-	if err != nil {
+	r := newReader(q)
+	ev := &evidence{reader: r, all: all, callers: newTokenSet(), used: newSightings(), named: newSightings(), written: map[string]bool{}}
+	if err := r.scan(ctx, files, ev.add); err != nil {
 		return nil, err
 	}
-	if err := seen.resolve(r, all); err != nil {
-		return nil, err
+	for _, seen := range []*sightings{ev.used, ev.named} {
+		if err := seen.resolve(r, all); err != nil {
+			return nil, err
+		}
 	}
-	r.basis.Period = r.summary.Shared(q.Nodes)
-	doubt := r.doubt(seen)
+	r.basis.Period = r.sharedPeriod()
+	doubt := ev.doubt()
 	r.basis.Complete = doubt == ""
-	r.basis.Unseen = append(r.basis.Unseen,
-		"Batch tokens and the holders of the namespaces below are not listed.",
-		"An entity is not listed if its policies come only from a directory or from the role of its login.")
+	r.basis.Unseen = append(r.basis.Unseen, unseenIdleness...)
 	result := &Unused{Basis: r.basis, Doubt: doubt, Holders: []Idle{}}
 	for _, h := range all.Holders {
-		switch used, unclear := seen.judge(h, all.Methods); {
-		case used:
-		case doubt != "":
-			result.Holders = append(result.Holders, Idle{h, "unknown", doubt})
-		case unclear:
-			result.Holders = append(result.Holders, Idle{h, "unknown", "its login method has logins that name no role"})
-		default:
-			result.Holders = append(result.Holders, Idle{h, "unused", ""})
+		if used, _ := ev.used.judge(h, all.Methods); used {
+			continue
 		}
+		idle := Idle{h, "unknown", doubt}
+		if doubt == "" {
+			idle.Reason = ev.doubtAbout(h)
+		}
+		if idle.Reason == "" {
+			idle.State = "unused"
+		}
+		result.Holders = append(result.Holders, idle)
 	}
 	return result, nil
 }
 
+// evidence is all that the files tell about the holders.
+type evidence struct {
+	*reader
+	all     Inventory
+	callers *tokenSet
+	used    *sightings
+	named   *sightings // only by an accessor or a JWT
+	// written holds the paths below auth/ that requests have written to, and their folders, in lower case.
+	written          map[string]bool
+	ofEarlierRelease bool // a record lacks the origin of its caller, or its subjects
+}
+
+func (ev *evidence) add(record *auditlog.Record) error {
+	ev.noteWrite(record)
+	isNewCaller := ev.callers.add(record)
+	needsSubjects := record.HasTokenField && belongsToNoEngine(record.Path)
+	if !isNewCaller && !needsSubjects && !bytes.Contains(record.Text, []byte(`"subjects"`)) {
+		return nil
+	}
+	e, err := ev.decode(record)
+	if err != nil {
+		return err
+	}
+	outcome := auditlog.Outcome(e)
+	lacksOrigin := isNewCaller && len(e.Auth.Origin) == 0
+	lacksSubjects := needsSubjects && outcome.Subjects == nil
+	if outcome.Status/100 == 2 && (lacksOrigin || lacksSubjects) {
+		ev.ofEarlierRelease = true
+	}
+	if isNewCaller {
+		ev.used.add(e.Auth, homeOf(e))
+	}
+	for _, s := range outcome.Subjects {
+		seen := ev.used
+		if s.ByAccessor {
+			seen = ev.named
+		}
+		subject := &audit.Auth{EntityID: s.EntityID, Groups: s.Groups, GroupsOmitted: s.GroupsOmitted, Origin: s.Origin}
+		seen.add(subject, namespace.Of(s.Origin.Last().Path))
+	}
+	return nil
+}
+
+func belongsToNoEngine(path []byte) bool {
+	return bytes.HasPrefix(path, []byte("sys/")) || bytes.HasPrefix(path, []byte("auth/token/")) ||
+		bytes.HasPrefix(path, []byte("identity/"))
+}
+
+// noteWrite ignores the lookup of a secret ID by its accessor, which every review sends itself.
+func (ev *evidence) noteWrite(record *auditlog.Record) {
+	writes := string(record.Operation) != "read" && string(record.Operation) != "list"
+	if !writes || !record.HasCaller || string(record.Namespace) != ev.Namespace || !bytes.HasPrefix(record.Path, []byte("auth/")) {
+		return
+	}
+	name := strings.ToLower(string(record.Path))
+	if strings.HasSuffix(name, "/secret-id-accessor/lookup") {
+		return
+	}
+	for ; name != "." && !ev.written[name]; name = path.Dir(name) {
+		ev.written[name] = true
+	}
+}
+
+// doubtAbout tells why files without a gap do not prove the disuse of a holder, or returns "".
+func (ev *evidence) doubtAbout(h *Holder) string {
+	_, hidden := ev.used.judge(h, ev.all.Methods)
+	named, perhapsNamed := ev.named.judge(h, ev.all.Methods)
+	start := ev.basis.Period.First
+	switch isRole := h.Kind == wire.HolderLoginRole || h.Kind == wire.HolderTokenRole; {
+	case named:
+		return "the request of another caller names it, or one of its tokens"
+	case (hidden || perhapsNamed) && isRole:
+		return "its login method has logins that name no role"
+	case hidden || perhapsNamed:
+		return "a record omits some groups of its entity"
+	case isRole && ev.written[strings.ToLower(h.ID)]:
+		return "it was created or changed in the files"
+	case h.Kind == SecretID && ev.written[strings.ToLower(h.Owner)+"/secret-id/lookup"]:
+		return "a request has looked up a secret ID of its role"
+	case h.LastUsed.After(start):
+		return "the cluster has stored a use that the files lack"
+	}
+	if h.Kind == SecretID {
+		var err error
+		if h.Created, err = ev.all.CreationOf(h); err != nil {
+			return "its age cannot be read: " + strings.Join(strings.Fields(err.Error()), " ")
+		}
+	}
+	if h.Created.After(start) {
+		return "it is newer than the start of the period"
+	}
+	return ""
+}
+
 // doubt tells why the files prove no disuse, or returns "".
-func (r *reader) doubt(seen *sightings) string {
+func (ev *evidence) doubt() string {
+	r := ev.reader
 	switch {
 	case r.Nodes == nil:
 		return "the members of the cluster are unknown"
@@ -100,150 +204,10 @@ func (r *reader) doubt(seen *sightings) string {
 		return "a file is damaged, or records are missing"
 	case r.hasGap(auditlog.Interrupted):
 		return "a node has interrupted its recording"
-	case r.hasGap(auditlog.Unnumbered), seen.lacksOrigins:
+	case r.hasGap(auditlog.Unnumbered), ev.ofEarlierRelease:
 		return "some records are of an earlier release"
 	case r.basis.Period.First.IsZero():
 		return "the files of the nodes have no time in common"
 	}
 	return ""
-}
-
-// loginRole is a role or a user, in lower case, at the login method with a UUID.
-type loginRole struct{ method, name string }
-
-// sightings holds all that the requests have used.
-type sightings struct {
-	credentials map[token.StepID]bool
-	entities    map[string]bool
-	homes       map[namespace.ID]bool
-	groups      map[namespace.ID]map[string]bool // by name
-	ownGroups   map[string]bool                  // those of the reviewed namespace
-	tokenPaths  map[string]bool                  // such as auth/token/create/ROLE, as keys of namespaces
-	tokenRoles  map[string]bool                  // those of the reviewed namespace, by name
-	loginRoles  map[loginRole]bool
-	logins      map[token.StepID]login
-	// methods holds the UUIDs of the login methods in use: true for one with a login of an unknown role.
-	methods      map[string]bool
-	lacksOrigins bool
-}
-
-type login struct {
-	method  string
-	hasRole bool
-}
-
-func newSightings() *sightings {
-	return &sightings{
-		credentials: map[token.StepID]bool{}, entities: map[string]bool{}, homes: map[namespace.ID]bool{},
-		groups: map[namespace.ID]map[string]bool{}, ownGroups: map[string]bool{}, tokenPaths: map[string]bool{},
-		tokenRoles: map[string]bool{}, loginRoles: map[loginRole]bool{}, logins: map[token.StepID]login{},
-		methods: map[string]bool{},
-	}
-}
-
-func (s *sightings) add(e *audit.Entry) {
-	a, home := e.Auth, homeOf(e)
-	if len(a.Origin) == 0 && auditlog.Outcome(e).Status/100 == 2 {
-		s.lacksOrigins = true
-	}
-	s.entities[a.EntityID] = true
-	s.homes[home] = true
-	if s.groups[home] == nil {
-		s.groups[home] = map[string]bool{}
-	}
-	for _, name := range a.Groups {
-		s.groups[home][name] = true
-	}
-	// A person who has once made a secret ID or a detached token is not active through its requests.
-	s.entities[a.Origin.Last().Owner] = true
-	for _, id := range a.Creators {
-		s.entities[id] = true
-	}
-	for _, step := range slices.Concat(a.Origin...) {
-		s.credentials[step.ID] = true
-	}
-	for _, step := range sinceLogin(a) {
-		if step.Kind == token.LoginStep {
-			s.addLogin(step, loginNames(a))
-		} else {
-			s.tokenPaths[step.Path] = true
-		}
-	}
-}
-
-func (s *sightings) addLogin(step token.Step, names []string) {
-	if _, user, isUser := token.SplitUserPath(step.Path); isUser {
-		names = append(names, user)
-	}
-	for _, name := range names {
-		s.loginRoles[loginRole{step.Mount, strings.ToLower(name)}] = true
-	}
-	s.logins[step.ID] = login{step.Mount, len(names) > 0 || s.logins[step.ID].hasRole}
-}
-
-// resolve completes the sightings after the scan: it follows merges, and selects the reviewed namespace.
-func (s *sightings) resolve(r *reader, all Inventory) error {
-	isReviewed := func(id namespace.ID) bool { // in doubt, a request counts as use
-		path, known := r.namespaces[id]
-		return path == r.Namespace || !known
-	}
-	for home := range s.homes {
-		if !isReviewed(home) {
-			delete(s.homes, home)
-			continue
-		}
-		for name := range s.groups[home] {
-			s.ownGroups[name] = true
-		}
-	}
-	people, err := r.readEntities(s.homes)
-	for id, e := range people {
-		s.entities[e.ID] = s.entities[e.ID] || s.entities[id]
-	}
-	for _, h := range all.Holders { // the records have the names of groups, which may have changed
-		if h.Kind == wire.HolderEntity && s.entities[h.ID] {
-			for _, name := range h.Groups {
-				s.ownGroups[name] = true
-			}
-		}
-	}
-	for key := range s.tokenPaths {
-		home, name := namespace.Split(key)
-		if role, ok := strings.CutPrefix(name, "auth/token/create/"); ok && isReviewed(home) {
-			s.tokenRoles[strings.ToLower(role)] = true
-		}
-	}
-	for _, l := range s.logins {
-		s.methods[l.method] = s.methods[l.method] || !l.hasRole
-	}
-	return err
-}
-
-// namedFolders are the folders of a login method whose entries a login names. The others, such as
-// the groups of a directory, apply without a trace in the records.
-var namedFolders = []string{"role/", "roles/", "users/", "certs/"}
-
-// judge reports whether a holder was used, or else whether the records could hide its use.
-func (s *sightings) judge(h *Holder, methods map[string]string) (used, unclear bool) {
-	switch h.Kind {
-	case wire.HolderEntity:
-		return s.entities[h.ID], false
-	case wire.HolderGroup:
-		return s.ownGroups[h.Name], false
-	case wire.HolderToken, SecretID:
-		return s.credentials[token.StepIDOf(h.ID)], false
-	case wire.HolderTokenRole:
-		return s.tokenRoles[strings.ToLower(path.Base(h.ID))], false
-	}
-	for at, uuid := range methods {
-		if rest, ok := strings.CutPrefix(h.ID, at); ok {
-			hasUnnamedLogins, inUse := s.methods[uuid]
-			folder, name := path.Split(rest)
-			if !slices.Contains(namedFolders, folder) {
-				return false, inUse
-			}
-			return s.loginRoles[loginRole{uuid, strings.ToLower(name)}], hasUnnamedLogins
-		}
-	}
-	return false, true
 }

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/engine/audit"
@@ -32,7 +33,7 @@ type Use struct {
 
 // Caller identifies the requests of a Use.
 type Caller struct {
-	Namespace string `json:"namespace"` // the home of the token
+	Namespace string `json:"namespace"` // the home of the entity, or else of the token
 	EntityID  string `json:"entity_id"`
 	// Name is that of the entity. Without an entity, it is the display name of the token.
 	Name      string `json:"name"`
@@ -42,8 +43,8 @@ type Caller struct {
 
 // recordedCaller is a Caller as the records show it, before merges and with the IDs of namespaces.
 type recordedCaller struct {
-	home                   namespace.ID
-	owner, name, operation string
+	home, ownerHome                          namespace.ID
+	owner, ownerName, displayName, operation string
 	// steps has the paths of the origin, one a line.
 	steps, role string
 }
@@ -54,11 +55,13 @@ var unseenUses = []string{
 }
 
 // FindUses lists the successful requests for an API path or a KV secret. A final slash selects all
-// that is below the path.
+// that is below the path, and so does the path of a mount.
 func FindUses(ctx context.Context, files *auditlog.Files, q Query, name string) (*Used, error) {
 	r := newReader(q)
 	wanted := target(q.Namespace + name)
-	uses := map[recordedCaller]*Use{}
+	folder := target(strings.TrimSuffix(string(wanted), "/") + "/")
+	uses, usesOfFolder := useCounts{}, useCounts{}
+	var isMount bool
 	unnumbered := map[string]bool{} // request IDs, because the scan cannot recognize repetitions of these
 	err := r.scan(ctx, files, func(record *auditlog.Record) error {
 		if !r.addresses(record) || !wanted.mayConcern(record) {
@@ -68,32 +71,48 @@ func FindUses(ctx context.Context, files *auditlog.Files, q Query, name string) 
 		if err != nil || unnumbered[e.Request.ID] {
 			return err
 		}
-		for _, operation := range wanted.operationsOf(e) {
-			if e.Trail == nil && e.Request.ID != "" {
-				unnumbered[e.Request.ID] = true
-			}
-			c := callerOf(e, operation)
-			if uses[c] == nil {
-				uses[c] = new(Use)
-			}
-			uses[c].Requests++
-			uses[c].Include(record.Time)
+		isMount = isMount || target(e.Request.Namespace.Path+e.Request.Point) == folder
+		counted := uses.add(e, wanted, record.Time) + usesOfFolder.add(e, folder, record.Time)
+		if counted > 0 && e.Trail == nil && e.Request.ID != "" {
+			unnumbered[e.Request.ID] = true
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	if isMount {
+		uses, name = usesOfFolder, strings.TrimPrefix(string(folder), q.Namespace)
+	} else if len(uses) == 0 && len(usesOfFolder) > 0 {
+		r.basis.Warnings = append(r.basis.Warnings, "there are requests below this path: add a final slash to list them")
+	}
 	grouped := r.groupUses(uses)
 	r.basis.Unseen = append(r.basis.Unseen, unseenUses...)
 	return &Used{Path: name, Basis: r.basis, Uses: grouped}, nil
 }
 
+type useCounts map[recordedCaller]*Use
+
+// add counts what a request has done with a target, and returns the number of these operations.
+func (uses useCounts) add(e *audit.Entry, t target, at time.Time) int {
+	operations := t.operationsOf(e)
+	for _, operation := range operations {
+		c := callerOf(e, operation)
+		if uses[c] == nil {
+			uses[c] = new(Use)
+		}
+		uses[c].Requests++
+		uses[c].Include(at)
+	}
+	return len(operations)
+}
+
 func callerOf(e *audit.Entry, operation string) recordedCaller {
 	a := e.Auth
-	c := recordedCaller{home: homeOf(e), operation: operation, name: a.DisplayName}
+	c := recordedCaller{home: homeOf(e), operation: operation, displayName: a.DisplayName}
 	if c.owner = cmp.Or(a.EntityID, a.Origin.Last().Owner); c.owner != "" {
-		c.name = cmp.Or(a.Owner, a.DisplayName)
+		c.ownerHome = homeOfOwner(e, c.owner)
+		c.ownerName = cmp.Or(a.Owner, a.DisplayName)
 	}
 	var paths []string
 	for _, step := range sinceLogin(a) {
@@ -110,31 +129,33 @@ func callerOf(e *audit.Entry, operation string) recordedCaller {
 	return c
 }
 
-// groupUses joins the uses of merged and renamed entities, and sorts the result.
-func (r *reader) groupUses(recorded map[recordedCaller]*Use) []*Use {
+// groupUses joins the uses of merged and renamed entities, and sorts the result. A token whose
+// owner lives above the reviewed namespace appears without an entity.
+func (r *reader) groupUses(recorded useCounts) []*Use {
 	homes := map[namespace.ID]bool{}
 	for c := range recorded {
 		if c.owner != "" {
-			homes[c.home] = true
+			homes[c.ownerHome] = true
 		}
 	}
 	people := r.readEntitiesOrWarn(homes)
 
 	// The latest use comes first, so that a deleted entity has its last name.
 	callers := slices.SortedFunc(maps.Keys(recorded), func(a, b recordedCaller) int {
-		return cmp.Or(recorded[b].Last.Compare(recorded[a].Last), cmp.Compare(a.name, b.name))
+		return cmp.Or(recorded[b].Last.Compare(recorded[a].Last), cmp.Compare(a.ownerName, b.ownerName))
 	})
 	grouped := map[Caller]*Use{}
 	for _, c := range callers {
 		if !r.includes(c.home) {
 			continue
 		}
-		key := Caller{Namespace: r.pathOf(c.home), Name: c.name, Origin: r.describeOrigin(c), Operation: c.operation}
-		if c.owner != "" {
+		key := Caller{Namespace: r.pathOf(c.home), Name: c.displayName, Origin: r.describeOrigin(c), Operation: c.operation}
+		if c.owner != "" && r.includes(c.ownerHome) {
+			key.Namespace = r.pathOf(c.ownerHome)
 			if people[c.owner] == nil {
-				people[c.owner] = &Entity{ID: c.owner, Name: c.name}
+				people[c.owner] = &Entity{ID: c.owner, Name: c.ownerName}
 			}
-			key.EntityID, key.Name = people[c.owner].ID, people[c.owner].Name
+			key.EntityID, key.Name = people[c.owner].ID, people[c.owner].label()
 		}
 		if grouped[key] == nil {
 			grouped[key] = &Use{Caller: key}
