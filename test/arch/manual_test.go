@@ -53,3 +53,23 @@ func TestManualCitesExistingCodeCanFail(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+// unguardedToken matches a shell variable that holds the token of a command, or the token that it acts on. If it is
+// empty, the command uses the stored token instead, which may be a root token.
+var unguardedToken = regexp.MustCompile(
+	`(?:(?:VAULT|GROVE|BAO)_TOKEN=|grove (?:token (?:lookup|renew|rotate|capabilities)|unwrap)(?: -\S+)* )"?\$(?:\w+|\{\w+\})`)
+
+func TestExamplesStopAtAnEmptyToken(t *testing.T) {
+	all, err := texts()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range all {
+		if path.Ext(name) != ".md" {
+			continue
+		}
+		if found := unguardedToken.FindAll(text, -1); len(found) > 0 {
+			t.Errorf("%s has %q: write each variable as ${name:?}", name, found)
+		}
+	}
+}

@@ -95,7 +95,7 @@ func TestRunbooks(t *testing.T) {
 	// A lost site.
 	a.AwaitShipped()
 	a.Kill()
-	p.RunChecked(p.Example("VAULT_TOKEN=$root_of_b"))
+	p.RunChecked(p.Example("VAULT_TOKEN=${root_of_b:?}"))
 	wantService(200, b)
 	a.Restart(survivor)
 	a.AwaitLeader()
