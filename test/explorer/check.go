@@ -80,6 +80,7 @@ func (w *world) checkAll(byHolder bool) {
 	w.checkBills()
 	w.checkCiphertexts()
 	w.checkCertificates()
+	w.checkRequests()
 }
 
 // checkRights asks for the rights of a key, which is free.

@@ -50,6 +50,8 @@
 //     token.
 //   - Every customer: that its usage has all admitted requests, and that its tokens show its name.
 //   - Every ciphertext: that it decrypts.
+//   - Every access request with an approval: that it yields no token once it has ended, or a party
+//     has lost its login or its right.
 //   - Every certificate: that OCSP and cert/SERIAL call it good until it is revoked or its token
 //     ends, and never again.
 //   - With -thorough, every credential: all of these, for each right that the entrance can ask for.

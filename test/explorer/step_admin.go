@@ -221,8 +221,11 @@ func policyStep(g *generator) step {
 	if p.denies.has(useSecrets) {
 		p.denies |= useProdSecrets
 	}
+	return policyWriteStep(name, p, pick(g, 0, 0, 0, 10*time.Minute))
+}
+
+func policyWriteStep(name string, p policy, ttl time.Duration) step {
 	text := fmt.Sprintf("writes the policy %s, which grants %v and denies %v", name, p.grants, p.denies)
-	ttl := pick(g, 0, 0, 0, 10*time.Minute)
 	if ttl != 0 {
 		text += fmt.Sprint(" for ", ttl)
 	}

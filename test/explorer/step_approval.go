@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -75,8 +76,29 @@ func approvalStep(g *generator) step {
 		return askingStep(g)
 	case len(r.approvers) == 0:
 		return approvingStep(g, r)
+	case n < 45:
+		return lapseStep(g, r)
 	}
 	return collectionStep(g, r)
+}
+
+// lapseStep lets the administrator take away what an approval rests on, or save a backup that has it.
+func lapseStep(g *generator, r *accessRequest) step {
+	approver := r.approvers[0].current.name
+	return pick(g,
+		treeLockStep(g, approver), revocationStep(g, approver), saveStep(g),
+		policyWriteStep("staff", policy{grants: staffRights &^ pick(g, approveAccess, approveAccess, askForAccess)}, 0))
+}
+
+// checkRequests tries each collection of an approved request that the model refuses.
+func (w *world) checkRequests() {
+	for _, r := range w.requests {
+		by, a := r.login.current, collection(w, r.login, r)
+		why := cmp.Or(w.refusal(by, a.access), a.forbidden())
+		if why != admitted && len(r.approvers) > 0 {
+			w.judge(a.name, by, why, w.send(a.call.as(by.value)).ok())
+		}
+	}
 }
 
 // personStep returns the step of a person's login that fits, or a login if there is none yet.

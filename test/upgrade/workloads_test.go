@@ -263,7 +263,10 @@ func secrets(l *load, name string, _ int) {
 func approvals(l *load, name string, _ int) {
 	const access = "sys/grove/access/"
 	offer := post(access+"offers/"+name, l.root, fields{"policies": "team", "max_ttl": "2h"})
-	if l.send(offer, 200, 204, 400, 404).Status >= 400 {
+	if r := l.send(offer, 200, 204, 400, 404); r.Status >= 400 {
+		if r.Status == 400 && !strings.Contains(r.Raw, "cluster version") {
+			l.t.Errorf("the offer %s is refused with %s, want only the cluster version as a reason", name, r.Raw)
+		}
 		return
 	}
 	askPath, approvePath := access+"request/"+name, access+"approve/"+name
