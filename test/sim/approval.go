@@ -206,6 +206,11 @@ func (m *model) putOffer(offer fsm.Offer, caller *modelToken) fsm.Code {
 	if caller != nil && strings.HasPrefix(caller.rec.Path, fsm.RequestPath) {
 		return fsm.Forbidden
 	}
+	if offer.Version() != m.approvals.offer.Version() {
+		for _, r := range m.approvals.requests {
+			r.ticket.revoked = true
+		}
+	}
 	m.approvals.offer = offer
 	return 0
 }

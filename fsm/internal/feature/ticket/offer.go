@@ -113,7 +113,7 @@ func (os Offers) Names(in namespace.ID) (names []string) {
 	return names
 }
 
-// PutOffer writes an offer. If it changes the offer, the pending requests for that offer are void.
+// PutOffer writes an offer. If it changes the offer, it ends the requests for that offer.
 type PutOffer struct {
 	Caller core.Caller `cbor:"1,keyasint,omitzero"`
 	Offer  Offer       `cbor:"2,keyasint"`
@@ -147,6 +147,9 @@ func (c *PutOffer) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if err := c.Offer.validate(); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
+	if old, exists := OffersOf(m).Get(c.Offer.Name); exists && old.Version() != c.Offer.Version() {
+		endRequests(m, c.Offer.Name)
+	}
 	core.PutCounted(&OffersOf(m).byName, c.Offer.Name, c.Offer, sizeOfOffer)
 	return core.Result{}
 }
@@ -156,7 +159,7 @@ func callerIsCollected(m *core.Machine, x *core.ApplyContext) bool {
 	return x.Caller != 0 && new(m.Tokens.Forest.Record(x.Caller)).IsCollected()
 }
 
-// DeleteOffer deletes an offer, and voids its pending requests. Its collected tokens stay. A missing
+// DeleteOffer deletes an offer, and ends its requests. Its collected tokens stay. A missing
 // offer is no error.
 type DeleteOffer struct {
 	Caller core.Caller `cbor:"1,keyasint,omitzero"`
@@ -173,6 +176,7 @@ func (c *DeleteOffer) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if callerIsCollected(m, x) {
 		return core.Refuse(core.Forbidden, refusal.OfferByCollectedToken)
 	}
+	endRequests(m, c.Name)
 	os := OffersOf(m)
 	os.byName = ordered.Delete(os.byName, c.Name)
 	return core.Result{}

@@ -49,6 +49,20 @@ func (ts *Tickets) requestsOf(home namespace.ID, e *identity.Entity) (rows []*ti
 	return rows
 }
 
+// endRequests ends the requests for the offer with that key. Their version alone would let them work again
+// when the offer gets its former content back.
+func endRequests(m *core.Machine, offer string) {
+	home, name := namespace.Split(offer)
+	prefix := requestPrefix(home)
+	ordered.From(ticketsOf(m).requests, prefix, func(key string, t *ticket) bool {
+		isOwn := strings.HasPrefix(key, prefix)
+		if isOwn && t.Request.Offer == name {
+			spend(m, t) // the walk continues in the tree from before
+		}
+		return isOwn
+	})
+}
+
 // party is the ticket of a request or an approval, with the person who has made it.
 type party struct {
 	liveTicket

@@ -268,6 +268,14 @@ func TestCollectionRechecksEveryParty(t *testing.T) {
 			},
 			core.NotFound, gone,
 		},
+		"the offer is changed back": {func(o *office, _, _ token.Accessor) {
+			changed := o.requireApprovals(2)
+			o.MustApply(&ticket.PutOffer{Offer: fsmtest.ProdOffer, Replaces: changed.Version()})
+		}, core.NotFound, gone},
+		"the offer is deleted and written again": {func(o *office, _, _ token.Accessor) {
+			o.MustApply(&ticket.DeleteOffer{Name: fsmtest.ProdOffer.Name})
+			o.MustApply(&ticket.PutOffer{Offer: fsmtest.ProdOffer})
+		}, core.NotFound, gone},
 		"the offer is deleted": {
 			func(o *office, _, _ token.Accessor) { o.MustApply(&ticket.DeleteOffer{Name: "prod"}) }, core.NotFound, gone,
 		},
