@@ -124,7 +124,7 @@ var plantedBugs = []plantedBug{
 		{"fsm/internal/feature/ticket/person.go", "\tcase !isUnderived, ", "\tcase PLANTED && hasEntity:\n\tcase !isUnderived, "},
 	}},
 	{"approval-outlives-right", "an approval counts although its giver has lost the right", "has no valid approval", []edit{
-		{"httpapi/internal/approvalapi/rights.go", "if r.mayApprove(rq, &a.Login) {", "if PLANTED || r.mayApprove(rq, &a.Login) {"},
+		{"httpapi/internal/approvalapi/rights.go", "if r.mayApprove(rq, &a.Login) &&", "if (PLANTED || r.mayApprove(rq, &a.Login)) &&"},
 	}},
 	{"approval-collected-twice", "a collection does not spend its request", "collect a token: admitted although the request has ended", []edit{
 		{"fsm/internal/feature/ticket/request_commands.go", "\t\tspend(m, request.ticket)\n", "\t\tif !PLANTED {\n\t\t\tspend(m, request.ticket)\n\t\t}\n"},
