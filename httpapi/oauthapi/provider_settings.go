@@ -81,11 +81,22 @@ func (p *provider) data() map[string]any {
 	}
 }
 
+// describeProvider is loadProvider for a read of the settings, which needs no address. Without one, the issuer
+// is only a path.
+func describeProvider(rq *request.Context, name string) (*provider, error) {
+	stored, err := idtoken.Load[idtoken.Provider](rq.Scope().Settings(), idtoken.ProviderPrefix+name)
+	if stored == nil {
+		return nil, err
+	}
+	base, _ := baseURL(rq) // it fails only for lack of an address
+	return &provider{Provider: stored, name: name, base: cmp.Or(stored.Issuer, base)}, nil
+}
+
 func listProviders(rq *request.Context) (*wire.Response, error) {
 	var names []string
 	info, clientID := map[string]any{}, rq.Fields.Text("allowed_client_id")
 	for _, name := range idtoken.Names(rq.Scope().Settings(), idtoken.ProviderPrefix) {
-		p, err := loadProvider(rq, name)
+		p, err := describeProvider(rq, name)
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +109,7 @@ func listProviders(rq *request.Context) (*wire.Response, error) {
 }
 
 func readProvider(rq *request.Context) (*wire.Response, error) {
-	p, err := loadProvider(rq, rq.Fields.Text("name"))
+	p, err := describeProvider(rq, rq.Fields.Text("name"))
 	if p == nil {
 		return nil, cmp.Or[error](err, apierror.ErrNotFound)
 	}

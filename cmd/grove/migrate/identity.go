@@ -100,7 +100,10 @@ func (m *migration) copyIdentities() error {
 		return o, err
 	})
 	m.copyEach(Groups, groups, s.completeGroup)
-	return s.copyEnforcements()
+	if err := s.copyEnforcements(); err != nil {
+		return err
+	}
+	return s.copyOIDCProvider()
 }
 
 // createGroup creates a group with its alias, and sets the fields of g but err.

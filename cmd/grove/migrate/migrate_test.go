@@ -353,12 +353,10 @@ func TestPlanShowsWarningsAndUncopiedObjects(t *testing.T) {
 	p.writeOld("sys/policies/acl/typo", obj{"policy": `path "v1/a" { capabilities = ["read"] }`})
 	p.set("auth/jwt/config", "jwks_url", "https://keys.invalid/")
 	p.set("sys/policies/acl/typo", "cas_required", true)
-	p.set("identity/oidc/client", "keys", []string{"wiki"})
-	p.set("identity/oidc/provider", "keys", []string{"default"})
 	p.set("sys/config/cors", "enabled", true)
 	p.set("sys/mounts/cubbyhole/tune", "max_lease_ttl", 60)
 	r := p.plan()
-	p.wantDifferences(r, "warning auth/jwt/role/ci", "unknown-field sys/policies/acl/typo", "not-copied identity/oidc/client/wiki",
+	p.wantDifferences(r, "warning auth/jwt/role/ci", "unknown-field sys/policies/acl/typo",
 		"not-copied sys/config/cors", "server-ttl max_lease_ttl")
 	wantMention(t, r.Advice, "never matches")
 }

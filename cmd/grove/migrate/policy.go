@@ -193,11 +193,17 @@ func (m *migration) keepOwnTokens(text, present string) string {
 // rewriteAccessors replaces the mount accessors in the templates of a policy with Grove's.
 func (m *migration) rewriteAccessors(path, text string) string {
 	m.checkTemplateReferences(path, text)
+	return m.replaceAccessors(path, text, "A template names the accessor of a login method that does not come along, "+
+		"so its rule matches nothing. Edit the policy, above all if the rule denies.")
+}
+
+// replaceAccessors puts Grove's mount accessors into the templates of a text. It notes lostAdvice if a login
+// method does not come along.
+func (m *migration) replaceAccessors(path, text, lostAdvice string) string {
 	return aliasTemplate.ReplaceAllStringFunc(text, func(template string) string {
 		accessor, comesAlong := m.accessors[strings.TrimPrefix(template, aliasPrefix)]
 		if !comesAlong {
-			m.note(path, "A template names the accessor of a login method that does not come along, "+
-				"so its rule matches nothing. Edit the policy, above all if the rule denies.")
+			m.note(path, lostAdvice)
 		}
 		if accessor == "" {
 			return template

@@ -34,6 +34,7 @@ func (m *migration) post(c *client.Client, name, path string, body object) error
 	for _, text := range object(a.Fields).texts("warnings") {
 		switch {
 		case (c == m.stage || isPlugin) && strings.HasPrefix(text, ignoredWarning): // reading the object back shows these fields
+		case strings.HasPrefix(text, issuerWarning): // copyProvider says what to do about the issuer
 		case isAdvice(text):
 			m.add(m.advice, name, text)
 		default:
@@ -43,7 +44,10 @@ func (m *migration) post(c *client.Client, name, path string, body object) error
 	return nil
 }
 
-const ignoredWarning = "Endpoint ignored these unrecognized parameters"
+const (
+	ignoredWarning = "Endpoint ignored these unrecognized parameters"
+	issuerWarning  = "The issuer is the address of one node"
+)
 
 var (
 	// adviceTexts match the warnings of settings that have the same effect at the old server.

@@ -3,7 +3,6 @@ package migrate
 import (
 	"cmp"
 	"net/http"
-	"slices"
 )
 
 // remainders lists the folders whose entries do not come along, with the advice for them.
@@ -15,9 +14,7 @@ var remainders = map[string]string{
 
 const (
 	sentinelAdvice = "Grove cannot enforce Sentinel policies, so the requests that they restrict are allowed."
-	providerAdvice = "Grove is no OIDC provider. Keep the old server for these applications, " +
-		"or move them to another provider."
-	hiddenAdvice = "The token may not list this folder, whose entries do not come along. Look at it yourself."
+	hiddenAdvice   = "The token may not list this folder, whose entries do not come along. Look at it yourself."
 )
 
 // uncopiedFolders lists the folders whose entries are differences.
@@ -28,14 +25,7 @@ var uncopiedFolders = []struct {
 }{
 	{"sys/policies/egp/", Restriction, sentinelAdvice},
 	{"sys/policies/rgp/", Restriction, sentinelAdvice},
-	{"identity/oidc/client/", NotCopied, providerAdvice},
-	{"identity/oidc/provider/", NotCopied, providerAdvice},
-	{"identity/oidc/scope/", NotCopied, providerAdvice},
-	{"identity/oidc/assignment/", NotCopied, providerAdvice},
 }
-
-// builtInEntries are the entries of those folders that every Vault has.
-var builtInEntries = []string{"identity/oidc/provider/default", "identity/oidc/assignment/allow_all"}
 
 // uncopiedSettings lists the settings that are differences if their field has a value that Grove lacks.
 var uncopiedSettings = []struct{ path, field, text string }{
@@ -66,8 +56,7 @@ func (m *migration) listRemainder() error {
 		if err != nil {
 			return err
 		}
-		for _, path := range slices.DeleteFunc(paths,
-			func(path string) bool { return slices.Contains(builtInEntries, path) }) {
+		for _, path := range paths {
 			m.differ(folder.kind, path, folder.text)
 		}
 	}

@@ -18,6 +18,7 @@ const (
 	LoginEntries  Kind = "login settings, roles and users"
 	Entities      Kind = "entities"
 	Groups        Kind = "groups"
+	SignIns       Kind = "OIDC clients and their settings"
 	KVMounts      Kind = "KV mounts"
 	Secrets       Kind = "secrets"
 	Engines       Kind = "transit, PKI and SSH mounts"
@@ -28,8 +29,8 @@ const (
 )
 
 var kinds = []Kind{
-	LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, KVMounts, Secrets, Engines, PluginEngines,
-	EngineEntries, Namespaces, Quotas,
+	LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, SignIns, KVMounts, Secrets, Engines,
+	PluginEngines, EngineEntries, Namespaces, Quotas,
 }
 
 // DifferenceKind is the name by which an operator accepts differences.
@@ -187,7 +188,9 @@ func (m *migration) report() *Report {
 		r.inventory[namespaceSourceFolder+m.source] = m.namespacePath()
 	}
 	for _, kind := range kinds {
-		if kind != Namespaces || len(m.children) > 0 {
+		isUnused := *m.counts[kind] == Count{Kind: kind}
+		isHidden := (kind == Namespaces && len(m.children) == 0) || (kind == SignIns && isUnused)
+		if !isHidden {
 			r.Counts = append(r.Counts, *m.counts[kind])
 		}
 	}

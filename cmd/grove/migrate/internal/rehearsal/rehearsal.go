@@ -28,6 +28,7 @@ func Start(ctx context.Context, maxTTL time.Duration) (*client.Client, error) {
 	withLeases, leaseless := registry.SecretsEngines()
 	handler, err := httpapi.New(httpapi.Config{
 		Store: n, Cluster: n, MaxTTL: maxTTL, Genesis: httpapi.Genesis{RootTokenID: root},
+		Operations: httpapi.Operations{Keys: plainSealer{}},
 		Engines: httpapi.Engines{
 			Methods: registry.Methods(), Secrets: withLeases, Leaseless: leaseless, Sealer: plainSealer{},
 		},
@@ -41,7 +42,8 @@ func Start(ctx context.Context, maxTTL time.Duration) (*client.Client, error) {
 }
 
 // plainSealer leaves secrets as they are. The state is never stored, and has only throwaway keys.
-type plainSealer struct{}
+// It has none of the methods that rotate or restore the keyring.
+type plainSealer struct{ httpapi.Keys }
 
 func (plainSealer) Seal(plain, _ []byte) ([]byte, error)  { return bytes.Clone(plain), nil }
 func (plainSealer) Open(sealed, _ []byte) ([]byte, error) { return bytes.Clone(sealed), nil }
