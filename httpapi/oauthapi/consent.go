@@ -33,16 +33,18 @@ type consent struct {
 
 // consentPreview is what the consent page shows.
 type consentPreview struct {
-	Client       string    `json:"client"`
-	ClientID     string    `json:"client_id"`
-	RedirectHost string    `json:"redirect_host"`
-	Resource     string    `json:"resource"`
-	URI          string    `json:"uri"`
-	Policies     []string  `json:"policies"`
-	Withheld     []string  `json:"withheld"` // asked for and offered, but not held
-	Scope        string    `json:"scope"`
-	CallsGrove   bool      `json:"calls_grove"`
-	ExpireTime   time.Time `json:"expire_time"`
+	Client       string      `json:"client"`
+	ClientID     string      `json:"client_id"`
+	RedirectHost string      `json:"redirect_host"`
+	Resource     string      `json:"resource"`
+	URI          string      `json:"uri"`
+	Policies     []string    `json:"policies"`
+	Rules        []shownRule `json:"rules"`
+	MoreRules    int         `json:"more_rules"`
+	Withheld     []string    `json:"withheld"` // asked for and offered, but not held
+	Scope        string      `json:"scope"`
+	CallsGrove   bool        `json:"calls_grove"`
+	ExpireTime   time.Time   `json:"expire_time"`
 }
 
 // askForConsent serves an authorization request with a resource (RFC 8707). Without an approval it only
@@ -132,9 +134,10 @@ func splitPolicies(names, allowed []string) (among, others []string) {
 }
 
 func (z *authorization) preview(g *grant, r *request.Resource, withheld []string) consentPreview {
+	rules, more := rulesOf(z.rq, g.Consent.Policies)
 	return consentPreview{
 		Client: z.client.Name, ClientID: z.client.ID, RedirectHost: receiverOf(g.RedirectURI),
-		Resource: r.Name, URI: r.URI, CallsGrove: r.AppRole != "",
+		Resource: r.Name, URI: r.URI, CallsGrove: r.AppRole != "", Rules: rules, MoreRules: more,
 		Policies: g.Consent.Policies, Withheld: wire.OrEmpty(withheld), Scope: scopeText(g.Consent.Policies),
 		ExpireTime: z.rq.Clock().Time(g.Consent.End).UTC().Truncate(time.Second),
 	}

@@ -122,6 +122,10 @@ func TestThePersonSeesAConsentBeforeAnythingIsStored(t *testing.T) {
 	a := s.AskForCode(s.login, obj{"resource": notesURI}).Want(200).Is("code", nil).Is("consent", obj{
 		"client": "agent", "client_id": "agent-id", "redirect_host": "agent.example", "resource": "notes", "uri": notesURI,
 		"policies": arr{"notes", "team"}, "withheld": arr{"admin"}, "scope": "notes team", "calls_grove": true,
+		"more_rules": 0, "rules": arr{
+			obj{"path": "app/notes/*", "capabilities": arr{"read"}}, obj{"path": "sys/mounts", "capabilities": arr{"read"}},
+			obj{"path": "app/team/*", "capabilities": arr{"read"}},
+		},
 		"expire_time": s.Clock.Add(8 * time.Hour).UTC().Format(time.RFC3339),
 	})
 	if s.Store.Index != before {
@@ -133,6 +137,9 @@ func TestThePersonSeesAConsentBeforeAnythingIsStored(t *testing.T) {
 		s.AskForCode(s.login, obj{"resource": notesURI, "scope": scope}).Is("consent.scope", want)
 	}
 	s.AskForCode(s.login, obj{"resource": "HTTPS://Notes.example/mcp"}).Is("consent.uri", notesURI)
+
+	s.Put(rootID, "sys/policies/acl/team", obj{"policy": strings.Repeat(`path "a" { capabilities = ["read"] }`+"\n", 120)})
+	s.AskForCode(s.login, obj{"resource": notesURI}).Is("consent.more_rules", 22)
 }
 
 func TestRefusedConsents(t *testing.T) {

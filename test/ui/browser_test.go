@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/cdproto/cdp"
@@ -47,7 +48,12 @@ type browser struct {
 	t   *testing.T
 	ctx context.Context
 	url string
+	// expected holds a part of an error in the console that the test provokes.
+	expected atomic.Pointer[string]
 }
+
+// expectError keeps the errors in the console that contain a text from failing the test.
+func (b *browser) expectError(text string) { b.expected.Store(&text) }
 
 // browse opens an empty window that is signed in with a token, unless the token is empty.
 func (s *server) browse(token string) *browser {
@@ -79,16 +85,18 @@ func newBrowser(t *testing.T, url string) *browser {
 	}
 	ctx, closeWindow := chromedp.NewContext(shared, chromedp.WithNewBrowserContext())
 	messages := chromedp.Console(ctx)
+	b := &browser{t: t, ctx: ctx, url: url}
 	var console sync.WaitGroup
 	console.Go(func() {
 		for m, err := range messages {
-			if err == nil && isScriptError(m) {
+			expected := b.expected.Load()
+			isExpected := expected != nil && strings.Contains(m.Text, *expected)
+			if err == nil && isScriptError(m) && !isExpected {
 				t.Errorf("console: %v", m)
 			}
 		}
 	})
 	t.Cleanup(func() { closeWindow(); console.Wait() })
-	b := &browser{t, ctx, url}
 	devTools(b, emulation.SetFocusEmulationEnabled, obj{"enabled": true})
 	b.do(chromedp.EmulateViewport(1280, 800))
 	return b

@@ -48,6 +48,19 @@ func TestPicturesOfTheManual(t *testing.T) {
 	b.savePicture("ui-cluster.png")
 }
 
+func TestPictureOfTheConsentPage(t *testing.T) {
+	if *picturesDir == "" {
+		t.Skip("scripts/screenshots runs this")
+	}
+	const agent = "http://127.0.0.1:49152/callback"
+	s := startServer(t)
+	app, login := s.offerNotes("assistant", agent)
+	b := s.browse(login)
+	b.do(chromedp.EmulateViewport(720, 720))
+	b.open(app.address("redirect_uri", agent, "scope", "notes-read"))
+	b.savePicture("ui-consent.png")
+}
+
 // withToken returns the same cluster for requests with another token.
 func (s *server) withToken(token string) *server { return &server{t: s.t, URL: s.URL, Root: token} }
 

@@ -23,6 +23,7 @@ type Token struct {
 	Path        string
 	Namespace   string `json:"namespace_path"`
 	Policies    []string
+	Scope       []string
 	Meta        map[string]any
 	ExpireTime  time.Time `json:"expire_time"`
 	LastUsed    time.Time `json:"last_used"`
@@ -71,6 +72,7 @@ func TokensWithCounts(tokens []Token, query string, now time.Time, width int) []
 		}
 	}
 	addColumn("Expires", "Key", func(t Token) string { return keyCell(t.KeyHint, width) })
+	addColumn("Metadata", "Scope", func(t Token) string { return strings.Join(t.Scope, ",") })
 	for _, c := range countColumns {
 		cell := func(t Token) string {
 			if n, ok := t.Counts[c.field]; ok {

@@ -212,6 +212,7 @@ routes:
       consent: (any; optional) That consent, with `client`, `client_id`, `redirect_host`, `resource`, `uri` and
         `expire_time`. `policies` lists its rights, `scope` has them as one text, and `withheld` lists those that
         the person lacks. `calls_grove` tells whether the resource has an AppRole.
+        `rules` has the first 100 rules of the policies, and `more_rules` counts the others.
       state: (string) The parameter `state`.
       iss: (string) The issuer (RFC 9207).
     errors:

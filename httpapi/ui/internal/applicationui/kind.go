@@ -35,7 +35,7 @@ const (
 var clients = &kind{
 	Title: "Clients", Noun: "client", URL: home, folder: clientFolder,
 	Help:     "A client is an application to which people sign in with Grove, or an agent that asks for their consent.",
-	Deletion: "Nobody can sign in to this application any more. A new client of this name gets other credentials.",
+	Deletion: "Nobody can sign in to this application any more. A client that a resource lists cannot be deleted.",
 	Columns: []column{
 		{"Type", "client_type", ""}, {"Redirect URIs", "redirect_uris", "none"}, {"Assignments", "assignments", "nobody"},
 	},
@@ -44,7 +44,7 @@ var clients = &kind{
 			{Name: "redirect_uris", Kind: engine.Strings, Required: true,
 				Help: "The addresses to which people return. They match exactly, except for the port of a loopback address."},
 			{Name: "assignments", Kind: engine.Strings,
-				Help: "The people who may use the client. allow_all admits everybody, and none admits nobody."},
+				Help: "The people who may use the client, by default nobody. allow_all admits everybody."},
 			{Name: "client_type", Kind: engine.Text, Default: "confidential", Choices: []string{"confidential", "public"},
 				CreateOnly: true, Help: "A server keeps a secret. A public client runs on people's computers, and uses PKCE."},
 		}},

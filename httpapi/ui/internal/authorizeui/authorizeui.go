@@ -10,6 +10,7 @@ import (
 	"embed"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
@@ -89,7 +90,8 @@ func submit(c *page.Context, r *request, approval url.Values) error {
 		if checkErr != nil {
 			return checkErr
 		}
-		return renderDenial(c, r, checked.withError(accessDenied, "this login cannot authorize"), err.Error())
+		reason := strings.TrimSuffix(err.Error(), ".")
+		return renderDenial(c, r, checked.withError(accessDenied, "this login cannot authorize"), reason)
 	case err != nil:
 		return err
 	case a.Consent != nil:
