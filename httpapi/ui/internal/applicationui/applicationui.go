@@ -21,7 +21,7 @@ func Family() page.Family {
 	f := page.Family{Name: "applications", Files: files}
 	for _, k := range kinds {
 		link := page.Link{
-			Group: page.PeopleGroup, Label: k.Title, URL: k.URL, Icon: "application", TabOf: home,
+			Group: page.PoliciesGroup, Label: k.Title, URL: k.URL, Icon: "application", TabOf: home,
 			Needs: page.Need(k.folder+"/", "list"), Find: k.find,
 		}
 		if k == clients {
