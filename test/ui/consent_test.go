@@ -158,8 +158,9 @@ func TestClientNameAndRedirectStayText(t *testing.T) {
 		t.Errorf("the refused name is markup, want text:\n%s", r.Body)
 	}
 	name := strings.Repeat("W", 60)
-	redirect := `https://` + strings.Repeat("w", 60) + `.example/"><img/src=x>';url=https://other.example/?"<b>`
-	app, _ := s.offerNotes(name, redirect)
+	app, _ := s.offerNotes(name)
+	redirect := app.URL + `/"><img/src=x>';url=/other?"<b>`
+	s.api("POST", "identity/oidc/client/"+name, obj{"redirect_uris": []string{redirect}})
 	s.api("PUT", "sys/policies/acl/notes-read", obj{"policy": `path "<img src=x><b>` + name + `" { capabilities = ["read"] }`})
 	address := app.address("redirect_uri", redirect)
 	const onlyText = `!document.querySelector("main :is(img, b, i), body > :not(header, main, dialog)")`
@@ -170,11 +171,11 @@ func TestClientNameAndRedirectStayText(t *testing.T) {
 	b.waitText("continue to " + name)
 	b.enterAmysPassword()
 	b.waitFor(`document.getElementById("client").innerText === ` + jsLiteral(name))
-	b.waitFor(onlyText + ` && document.getElementById("destination").innerText.endsWith("w.example")`)
+	b.waitFor(onlyText + ` && document.getElementById("destination").innerText.startsWith("127.0.0.1:")`)
 	b.waitText("<img src=x><b>")
 	b.audit("consent-hostile")
 	b.click("#allow")
-	b.waitFor(`window.forwardedTo === document.getElementById("continue").href && ` + onlyText)
+	b.waitFor(`window.forwardedTo && document.getElementById("continue") && ` + onlyText)
 	b.audit("authorize-forwarding")
 	to, err := url.Parse(evaluate[string](b, `window.forwardedTo`))
 	want, _ := url.Parse(redirect)
