@@ -12,7 +12,7 @@ import (
 )
 
 // The audiences. The gateways and introspections are those of the shop.
-const shopAudience, billingAudience = "shop", "billing"
+const shopAudience, billingAudience = "https://shop.example", "billing"
 
 // connection is the TLS connection of a client.
 type connection struct {

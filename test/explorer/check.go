@@ -65,7 +65,7 @@ func (w *world) checkAll(byHolder bool) {
 		if !k.jwt && !k.token.wrapping {
 			w.checkRights(k, seen, byHolder)
 		}
-		now := verdict{known: true, why: w.refusal(k, access{})}
+		now := verdict{known: true, why: w.refusal(k, k.token.home())}
 		if now.why == admitted {
 			now.rights, now.end = w.rightsOf(k.token), earlier(k.end, k.token.end)
 		}
@@ -81,12 +81,13 @@ func (w *world) checkAll(byHolder bool) {
 	w.checkCiphertexts()
 	w.checkCertificates()
 	w.checkRequests()
+	w.checkCodes()
 }
 
 // checkRights asks for the rights of a key, which is free.
 func (w *world) checkRights(k *key, seen *observation, byHolder bool) {
 	r := w.send(w.rightsQuery(k.token).as(k.value))
-	why := w.refusal(k, access{free: true})
+	why := w.refusal(k, access{free: true, atShop: k.token.kind == consent})
 	if seen.works && !r.ok() && why == admitted && byHolder && !w.actorMayStop(k.token) {
 		w.fail("a holder stops a token outside of its reach", "%s gets %d %s", k.name, r.status, r.body)
 	}
@@ -135,6 +136,7 @@ func (w *world) visitAll(k *key, seen *observation) {
 func (w *world) visitFrom(k *key, outside bool) {
 	w.introspect(k, outside)
 	w.checkCustomer(k, outside)
+	w.askUserInfo(k, outside)
 	if w.thorough || k == w.actor {
 		w.askWhy(k, outside)
 	}

@@ -136,6 +136,11 @@ type envelope struct {
 		RevocationTime          int64  `json:"revocation_time"`
 	}
 	AccessToken string `json:"access_token"`
+	Code        string
+	Consent     struct {
+		Scope      string
+		ExpireTime string `json:"expire_time"`
+	}
 }
 
 func (r *reply) envelope() (e envelope) {

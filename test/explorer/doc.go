@@ -26,7 +26,8 @@
 // Holders log in with every method, and create, narrow, bind, exchange, wrap, rotate, renew, lock
 // and revoke tokens. They also repeat requests, change a password, list and move secrets, encrypt
 // and decrypt, issue keys to customers, and obtain and revoke X.509 and SSH certificates. People
-// ask for an offer, approve and deny such requests, and collect their tokens.
+// ask for an offer, approve and deny such requests, and collect their tokens. They also sign in to
+// a client and consent to a resource. The client redeems the codes, and AppRoles exchange the consents.
 //
 // In between, an administrator locks, disables, deletes and offboards, changes policies, groups,
 // plans and the offer, adds keys to customers, rotates keys and issuers, and restores a backup or a
@@ -44,14 +45,15 @@
 //   - Every token: whether it works, and ten of its rights.
 //   - The credential that has acted, those whose state in the model has changed, and one more in
 //     turn: the API, waits, pages, checks, a gateway, Envoy, transit, a plugin's mount with a fake
-//     owner, introspection, OAuth2, events, repeats and unwrapping. If such a credential is bound,
-//     all these entrances and an exchange must refuse it without a certificate or with another key.
+//     owner, introspection, userinfo, OAuth2, events, repeats and unwrapping. If such a credential is
+//     bound, all these entrances and an exchange must refuse it without a certificate or with another key.
 //   - The credential that has acted: what sys/grove/why tells it about itself and about another
 //     token.
 //   - Every customer: that its usage has all admitted requests, and that its tokens show its name.
 //   - Every ciphertext: that it decrypts.
 //   - Every access request with an approval: that it yields no token once it has ended, or a party
 //     has lost its login or its right.
+//   - Every authorization code: that it yields no token once it has ended, or its login has stopped.
 //   - Every certificate: that OCSP and cert/SERIAL call it good until it is revoked or its token
 //     ends, and never again.
 //   - With -thorough, every credential: all of these, for each right that the entrance can ask for.
@@ -62,7 +64,7 @@
 // # Reading a failure
 //
 // A failure is shrunk to the steps that it needs. "t8" is the token that step 8 has obtained, "w8"
-// a wrapping token, "j8" a JWT, "c8" a certificate and "r8" an access request.
+// a wrapping token, "j8" a JWT, "c8" a certificate, "r8" an access request and "a8" an authorization code.
 // `scripts/explore -seed N` repeats it.
 //
 //	3  log in as bob at auth/github  => 200 t3

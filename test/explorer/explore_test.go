@@ -64,6 +64,7 @@ func required(steps int) (admitted, refused []string) {
 		"status of a certificate", "status of a certificate, tied", "OCSP", "OCSP, tied",
 		"issue a key to a customer", "change a plan", "add a key", "state a cost", "read the budget of a customer",
 		"ask for an offer", "approve a request", "deny a request", "collect a token",
+		"preview a consent", "obtain a code", "redeem a code", "exchange a consent", "userinfo",
 	)
 	for _, a := range accounts {
 		both = append(both, "log in: "+a.method)
@@ -73,7 +74,7 @@ func required(steps int) (admitted, refused []string) {
 		"change a group", "change a policy", "delete", "delete a policy", "disable", "enable", "lock a group", "lock a tree", "lock an owner",
 		"offboard", "restore", "revoke", "revoke a mount's tokens", "revoke alone", "rotate the key of a mount", "unlock",
 		"change a plan", "add a key", "end a previous key", "go back to a moment",
-		"undo a request", "undo at once", "change the offer",
+		"undo a request", "undo at once", "change the offer", "withdraw the policies",
 		"revoke on purpose", "undo a mistake", "recover a policy", "recover a mount", "switch sites",
 	} {
 		admitted = append(admitted, "administrator: "+name)

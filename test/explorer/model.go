@@ -15,8 +15,10 @@ type model struct {
 	entities  map[string]*entity // by ID
 	locks     []*lock
 	requests  []*accessRequest
+	codes     []*code
 	customers map[string]*budget // by name
 	byThief   bool               // the present client lacks the key of the holders
+	withdrawn bool               // the resource offers no policy that a person has granted
 	clusterState
 }
 
@@ -116,6 +118,7 @@ type token struct {
 	rateHolder      *token // the token for which a rate limit counts the requests
 	limits
 	isLogin, batch, wrapping bool
+	kind                     accessKind
 	role                     *role  // nil unless a token role has issued it
 	madeWith                 rights // the right that its creation needed
 	maxEnd                   time.Time
@@ -204,6 +207,10 @@ const (
 	ownRequest    reason = "the request is that of its holder"
 	lacksApproval reason = "the request has no valid approval"
 	requestEnded  reason = "the request has ended"
+	isConfined    reason = "its kind works only at another entrance"
+	isWithdrawn   reason = "its resource no longer offers it"
+	codeEnded     reason = "the code has ended"
+	lacksVerifier reason = "its client lacks the verifier"
 )
 
 var allReasons = []reason{
@@ -211,15 +218,17 @@ var allReasons = []reason{
 	lacksKey, wrongAudience, emptyBudget, overRate,
 	lacksRight, outOfReach, beyondLimits,
 	notOwnLogin, ownRequest, lacksApproval, requestEnded,
+	isConfined, isWithdrawn, codeEnded, lacksVerifier,
 }
 
 // access describes a request.
 type access struct {
-	needs   rights
-	free    bool // it works on an empty budget
-	outside bool // it comes from the outside address
-	atShop  bool // the shop receives it, and not Grove's own API
-	paid    bool // its use was taken earlier, as for a repeat
+	needs      rights
+	free       bool // it works on an empty budget
+	outside    bool // it comes from the outside address
+	atShop     bool // the shop receives it, and not Grove's own API
+	atUserInfo bool // the endpoint userinfo receives it
+	paid       bool // its use was taken earlier, as for a repeat
 }
 
 // refusal returns the reason why the server must refuse a request with k.
@@ -242,6 +251,10 @@ func (m *model) refusal(k *key, a access) reason {
 		return wrongAddress
 	case t.hasBinding && m.byThief:
 		return lacksKey
+	case t.isConfinedFrom(a):
+		return isConfined
+	case m.withdrawn && (t.kind == consent || t.kind == exchanged):
+		return isWithdrawn
 	case a.atShop && !includes(t.audience, shopAudience):
 		return wrongAudience
 	case !a.free && !a.paid && slices.ContainsFunc(t.budgets, func(b *budget) bool { return b.spent >= b.requests }):

@@ -24,7 +24,7 @@ var plantedBugs = []plantedBug{
 		{"httpapi/request/effective_policies.go", "if len(outside) > 0 {", "if !PLANTED && len(outside) > 0 {"},
 	}},
 	{"audience-ignored", "every service accepts a token with an audience", "another audience", []edit{
-		{"httpapi/request/gate.go", "if a.Audience == nil {", "if PLANTED || a.Audience == nil {"},
+		{"httpapi/request/gate.go", "err != nil || a.Audience == nil {", "err != nil || PLANTED || a.Audience == nil {"},
 	}},
 	{"template-follows-other-login", "templates read the metadata of the last login", "[tenant-", []edit{
 		{"httpapi/request/login_values.go", "\tcase !custom && isOwn:\n", "\tcase PLANTED:\n\t\treturn pairs{stored: a.Metadata}\n\tcase !custom && isOwn:\n"},
@@ -131,6 +131,24 @@ var plantedBugs = []plantedBug{
 	}},
 	{"restore-keeps-requests", "a restore or a promotion brings access requests back", "the request has ended", []edit{
 		{"fsm/internal/feature/ticket/table.go", "\tf := mg.Restored.Tokens.Forest\n", "\tif PLANTED {\n\t\treturn\n\t}\n\tf := mg.Restored.Tokens.Forest\n"},
+	}},
+	{"code-redeemed-twice", "a redemption does not spend its code", "redeem a code: admitted although the code has ended", []edit{
+		{"fsm/internal/feature/ticket/ticket.go", "\t\tspend(m, t.ticket)\n", "\t\tif !PLANTED {\n\t\t\tspend(m, t.ticket)\n\t\t}\n"},
+	}},
+	{"verifier-ignored", "a code is redeemed with any verifier", "lacks the verifier", []edit{
+		{"httpapi/oauthapi/provider_token.go", "r.checkResource()); err != nil {", "r.checkResource()); !PLANTED && err != nil {"},
+	}},
+	{"consent-opens-api", "Grove's own API accepts a consent", "works only at another entrance", []edit{
+		{"httpapi/request/consent.go", "case kind == token.Consent && a.Audience == nil:", "case !PLANTED && kind == token.Consent && a.Audience == nil:"},
+	}},
+	{"sign-in-passes-checks", "the token of a sign-in works beyond userinfo", "works only at another entrance", []edit{
+		{"httpapi/request/consent.go", "case kind == token.SignIn && !a.AtUserInfo:", "case !PLANTED && kind == token.SignIn && !a.AtUserInfo:"},
+	}},
+	{"consent-outlives-offer", "a consent keeps a policy that its resource has withdrawn", "no longer offers it", []edit{
+		{"httpapi/request/consent.go", "return !slices.Contains(r.Policies, name)", "return !PLANTED && !slices.Contains(r.Policies, name)"},
+	}},
+	{"any-approle-exchanges", "every AppRole exchanges a consent", "exchange a consent: admitted although", []edit{
+		{"httpapi/request/consent.go", `rec.Meta["role_name"] == r.AppRole`, `(PLANTED || rec.Meta["role_name"] == r.AppRole)`},
 	}},
 	{"stream-outlives-right", "an event stream is admitted only at its start", "follows the events, and receives", []edit{
 		{"httpapi/searchapi/event_stream.go", "st.rq.Gatekeeper().Readmit(&st.server.route); err != nil", "st.rq.Gatekeeper().Readmit(&st.server.route); !PLANTED && err != nil"},

@@ -50,6 +50,7 @@ var stepKinds = []stepKind{
 	{5, spendingStep}, {3, rateStep}, {3, folderStep}, {2, listStep}, {2, openRequestStep},
 	{3, transitStep}, {9, certificateStep}, {2, certificateRevocationStep}, {3, issuerRotationStep},
 	{2, planStep}, {4, joiningStep}, {3, costStep}, {4, previousKeyStep}, {8, approvalStep},
+	{16, consentStep},
 	{14, administratorStep}, {1, saveStep}, {4, restoreStep}, {3, rewindStep},
 	{8, mistakeStep}, {2, slipStep}, {2, recoveryStep}, {2, switchStep},
 }

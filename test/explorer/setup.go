@@ -246,6 +246,7 @@ func newFixture(t *testing.T) *fixture {
 	}
 	f.setUpIdentities(s)
 	setUpServices(s)
+	setUpProvider(s)
 	f.setUpTransit(s)
 	f.setUpAuthorities(s)
 	var err error

@@ -306,6 +306,7 @@ func (w *world) goBack(b *backup, server func(), model func(b *backup, stored ma
 func (w *world) beginTimeline() {
 	w.moment, w.mistake = nil, nil
 	w.endRequests(anyToken)
+	w.endCodes(anyToken)
 	clear(w.rates) // the quota is written again
 	for _, seen := range w.seen {
 		seen.repeatable = nil

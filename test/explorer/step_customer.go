@@ -115,7 +115,7 @@ func costStep(g *generator) step {
 	const cost = 2
 	actor := g.actorWith(readShop, func(t *token) bool { return len(t.budgets) > 0 })
 	return holderStep(actor, fmt.Sprint("asks for a check that costs ", cost), func(w *world, by *key) {
-		why := w.refusal(by, access{needs: readShop})
+		why := w.refusal(by, access{needs: readShop, atShop: true})
 		if why == admitted {
 			why = refuseIf(by.token.customer() != nil, beyondLimits)
 		}

@@ -65,10 +65,7 @@ func (x exchange) play(w *world, by *key) {
 	w.begin(&action{
 		name: "exchange", by: by, call: postForm(tokenEndpoint, form), access: access{needs: createChild},
 		forbidden: func() reason { return why },
-		effect: func(e envelope) *key {
-			e.Auth.Accessor = w.accessorOf(e.AccessToken)
-			return w.addToken(t, e)
-		},
+		effect:    func(e envelope) *key { return w.addAccessToken(t, e) },
 	}, delivery{outside: x.outside})
 }
 

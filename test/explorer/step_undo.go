@@ -54,7 +54,10 @@ func slipStep(g *generator) step {
 func (w *world) makeMistake(t *token, revocation call) {
 	w.mistakeID = w.mustAdminister(revocation).header.Get(wire.RequestIDHeader)
 	t.mistaken, w.mistake = true, t
-	w.endRequests(func(login *token) bool { return login.descendsFrom(t) }) // no undo brings one back
+	// No undo brings a request or a code back.
+	isInTree := func(login *token) bool { return login.descendsFrom(t) }
+	w.endRequests(isInTree)
+	w.endCodes(isInTree)
 }
 
 // Undo implements request.Undoer for the requests since the marked moment.

@@ -27,7 +27,7 @@ func rateStep(g *generator) step {
 	return holderStep(g.actor(readShop), "asks for "+meteredPath+" until it is refused", func(w *world, by *key) {
 		holder, n := by.token.rateHolder, 0
 		for ; w.finding == nil; n++ {
-			why := w.refusal(by, access{needs: readShop, free: true})
+			why := w.refusal(by, access{needs: readShop, free: true, atShop: true})
 			if why == admitted && w.rates[holder] >= rateLimit {
 				why = overRate
 			}
