@@ -234,6 +234,12 @@ var bugs = []bug{
 	{"restore-keeps-requests", "a restore brings the access requests of its backup back", []string{"P30"}, []edit{
 		{"fsm/internal/feature/ticket/table.go", "\tf := mg.Restored.Tokens.Forest\n", "\tif PLANTED {\n\t\treturn\n\t}\n\tf := mg.Restored.Tokens.Forest\n"},
 	}},
+	{"code-redeemed-twice", "a redemption does not spend its code", []string{"code"}, []edit{
+		{"fsm/internal/feature/ticket/ticket.go", "\t\tspend(m, t.ticket)\n", "\t\tif !PLANTED {\n\t\t\tspend(m, t.ticket)\n\t\t}\n"},
+	}},
+	{"sign-in-opens-api", "the token of a sign-in works beyond userinfo", []string{"consent"}, []edit{
+		{"httpapi/request/consent.go", "case kind == token.SignIn && !a.AtUserInfo:", "case !PLANTED && kind == token.SignIn && !a.AtUserInfo:"},
+	}},
 	{"transit-rotations-overwrite", "concurrent rotations of a transit key store two keys under one version", []string{"transit"}, []edit{
 		{"engine/internal/transit/key.go", "\traw, _ := rq.Storage.Find(entry)\n", `	find := rq.Storage.Find
 	if PLANTED {

@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
@@ -12,7 +14,7 @@ import (
 // makes.
 var workloads = []func(l *load, name string, round int){
 	tokenTrees, limitedTokens, batchTokens, locks, revocationsByFilter, gatewayChecks, policiesAndRoles, logins,
-	wrappedAnswers, largeTokens, secrets, approvals,
+	wrappedAnswers, largeTokens, secrets, approvals, signIns,
 }
 
 // prepare writes the configuration that the workloads share.
@@ -291,4 +293,49 @@ func approvals(l *load, name string, _ int) {
 	token := l.send(collect, 200).Text("auth", "client_token")
 	l.expect(expectation{"a collected token", get("auth/token/lookup-self", token), 200, map[string]string{"renewable": "false"}})
 	l.expect(expectation{what: "a collected request", read: collect, status: 404})
+}
+
+// signIns redeems the codes of a sign-in and of a consent, as soon as the cluster version allows a client. A release
+// without a provider does not know the route.
+func signIns(l *load, name string, round int) {
+	const provider, oauth = "identity/oidc/provider/default/", "sys/grove/oauth2/"
+	const redirect, uri = "https://agent.example/callback", "https://tools.example/mcp"
+	client := post("identity/oidc/client/agent", l.root, fields{
+		"client_id": "agent", "client_type": "public", "redirect_uris": redirect, "assignments": "allow_all", "key": "main",
+	})
+	if r := l.send(client, 200, 204, 400, 404); r.Status >= 400 {
+		if r.Status == 400 && !strings.Contains(r.Raw, "cluster version") {
+			l.t.Errorf("the client is refused with %s, want only the cluster version as a reason", r.Raw)
+		}
+		return
+	}
+	l.write(oauth+"resources/tools", fields{"uri": uri, "clients": "agent", "policies": "team"})
+	l.write("auth/userpass/users/"+name, fields{"password_hash": enginetest.CheapHash(name), "token_policies": "team"})
+	login := l.send(post("auth/userpass/login/"+name, "", fields{"password": name}), 200).Text("auth", "client_token")
+	verifier := strings.Repeat("v", 43)
+	challenge := sha256.Sum256([]byte(verifier))
+	obtain := func(body fields) string {
+		body["client_id"], body["redirect_uri"], body["response_type"] = "agent", redirect, "code"
+		body["code_challenge"], body["code_challenge_method"] = base64.RawURLEncoding.EncodeToString(challenge[:]), "S256"
+		code := l.send(post(provider+"authorize", login, body), 200).Text("code")
+		redeem := post(provider+"token", "", fields{
+			"grant_type": "authorization_code", "code": code, "code_verifier": verifier, "client_id": "agent", "redirect_uri": redirect,
+		})
+		token := l.send(redeem, 200).Text("access_token")
+		l.expect(expectation{what: "a redeemed code", read: redeem, status: 400})
+		l.expectToken("an access token at Grove's own API", token, 403)
+		return token
+	}
+	userInfo := get(provider+"userinfo", "")
+	userInfo.header = http.Header{"Authorization": {"Bearer " + obtain(fields{"scope": "openid"})}}
+	consent := obtain(fields{"resource": uri, "scope": "team", "approved_scope": "team"})
+	check := get("sys/grove/authorize?path=app/shop/orders/7&capability=read&audience="+uri, consent)
+	if round%2 == 0 {
+		l.expect(expectation{what: "a sign-in", read: userInfo, status: 200})
+		l.expect(expectation{what: "a consent", read: check, status: 200})
+		return
+	}
+	l.send(post("auth/token/revoke-self", login, nil), 204)
+	l.expect(expectation{what: "a sign-in after its login", read: userInfo, status: 401})
+	l.expect(expectation{what: "a consent after its login", read: check, status: 401})
 }

@@ -99,6 +99,10 @@
 //     after an unlock. A lock outlasts the restore of a backup without it.
 //   - P30: access requests, which their requester tries to approve first. After the approval, all
 //     nodes race to collect the token. At most one gets it, and none does after a restore.
+//   - code: authorization codes, for which all nodes race. At most one gets a token, and none does
+//     after a restore. The first redemption succeeds within the code's minute.
+//   - consent: the tokens of a sign-in and of a consent. Every node accepts them at userinfo and for
+//     their resource until their login is revoked, and at no other entrance.
 //   - serial: all of these certificates, and the roots of the rotations. No serial number occurs
 //     twice.
 //   - backup: scheduled backups to an S3 server that at times fails, loses uploads or changes

@@ -10,29 +10,31 @@ import (
 
 // promises has the promise of each topic.
 var promises = map[history.Topic]string{
-	history.NarrowedTokens:  "delegation",
-	history.BoundTokens:     "P23",
-	history.TeamToken:       "P25",
-	history.LockedTeam:      "P25",
-	history.ImportedKeys:    "import",
-	history.Passcode:        "mfa",
-	history.ApprovedRequest: "P30",
-	history.ContainedLogin:  "P22",
-	history.StolenLogin:     "P22",
-	history.Bystanders:      "P22",
-	history.TheftReport:     "P22",
-	history.SealedSecret:    "seal",
-	history.Ciphertext:      "transit",
-	history.Certificate:     "certificate",
-	history.TiedCertificate: "P18",
-	history.StoredBackups:   "backup",
-	history.ArchivedMoment:  "archive",
-	history.UndoneTree:      "P21",
-	history.Bystander:       "P21",
-	history.PluginSecret:    "once",
-	history.OldToken:        "adoption",
-	history.OldPassword:     "adoption",
-	history.OldSecretID:     "adoption",
+	history.NarrowedTokens:    "delegation",
+	history.BoundTokens:       "P23",
+	history.TeamToken:         "P25",
+	history.LockedTeam:        "P25",
+	history.ImportedKeys:      "import",
+	history.Passcode:          "mfa",
+	history.ApprovedRequest:   "P30",
+	history.AuthorizationCode: "code",
+	history.AccessTokens:      "consent",
+	history.ContainedLogin:    "P22",
+	history.StolenLogin:       "P22",
+	history.Bystanders:        "P22",
+	history.TheftReport:       "P22",
+	history.SealedSecret:      "seal",
+	history.Ciphertext:        "transit",
+	history.Certificate:       "certificate",
+	history.TiedCertificate:   "P18",
+	history.StoredBackups:     "backup",
+	history.ArchivedMoment:    "archive",
+	history.UndoneTree:        "P21",
+	history.Bystander:         "P21",
+	history.PluginSecret:      "once",
+	history.OldToken:          "adoption",
+	history.OldPassword:       "adoption",
+	history.OldSecretID:       "adoption",
 }
 
 // itemState is what the history proves about an item during one request.
@@ -120,9 +122,15 @@ func (it *item) stateDuring(o *history.Operation) (f finding, proven bool) {
 			return f, true
 		}
 		by := it.validDuring(o)
-		return finding{itemValid, o, by}, by != nil && !it.mayBeSuspended(o)
+		return finding{itemValid, o, by}, by != nil && !it.mayBeSuspended(o) && !it.mayHaveExpired(o)
 	}
 	return f, false
+}
+
+// mayHaveExpired reports whether the minute of an authorization code may have passed before o returned.
+func (it *item) mayHaveExpired(o *history.Operation) bool {
+	return it.topic == history.AuthorizationCode &&
+		o.Return >= it.run.earliestDeadline(it.start, time.Minute-it.run.deadlineTolerance())
 }
 
 // mayBeSuspended reports whether o is the allowed suspension of a token with a parent at the old server. It
@@ -152,16 +160,16 @@ func (it *item) refusalDuring(o *history.Operation) (f finding, proven bool) {
 			}
 		}
 	}
-	if it.topic == history.ApprovedRequest {
-		approval := it.approvalBeforeRestore(o)
-		return finding{itemEnded, o, approval}, approval != nil
+	if it.topic.IsTicket() {
+		issue := it.issueBeforeRestore(o)
+		return finding{itemEnded, o, issue}, issue != nil
 	}
 	return f, false
 }
 
-// approvalBeforeRestore returns the approval of an access request if a whole restore lies between it and o,
+// issueBeforeRestore returns the issue of a ticket if a whole restore lies between it and o,
 // and otherwise nil.
-func (it *item) approvalBeforeRestore(o *history.Operation) *history.Operation {
+func (it *item) issueBeforeRestore(o *history.Operation) *history.Operation {
 	return it.find(func(e *history.Operation) bool {
 		isBetween := func(r *restore) bool { return r.from > e.Return && r.to < o.Invoke }
 		return e.Kind == history.IssueItem && e.Outcome == history.Applied && slices.ContainsFunc(it.run.restores, isBetween)
@@ -207,10 +215,10 @@ func (it *item) counts(e, o *history.Operation) bool {
 
 // restoresThatMayUndo returns the restores that may have undone e before o returned, or an earlier
 // operation of the item, without which e may have had no effect. The restore of a later backup
-// ends an access request too.
+// ends a ticket too.
 func (it *item) restoresThatMayUndo(e, o *history.Operation) (found []*restore) {
 	for _, r := range it.run.restores {
-		mayLack := r.save.Invoke <= e.Return || it.topic == history.ApprovedRequest
+		mayLack := r.save.Invoke <= e.Return || it.topic.IsTicket()
 		if r.from <= o.Return && mayLack && r.to >= it.start {
 			found = append(found, r)
 		}
@@ -220,11 +228,11 @@ func (it *item) restoresThatMayUndo(e, o *history.Operation) (found []*restore) 
 
 // remembersThrough reports whether a restore keeps the end and the uses of the item in any case. It
 // keeps all used passcodes, all revocations of certificates, the storage of plugins and the locks of namespaces,
-// brings no access request back, and lets no token be adopted again that its backup lacks.
+// brings no ticket back, and lets no token be adopted again that its backup lacks.
 func (it *item) remembersThrough(r *restore) bool {
 	mayBeInBackup := func(e *history.Operation) bool { return e.Kind == history.UseItem && e.Invoke <= r.save.Return }
 	return it.topic == history.Passcode || it.topic == history.Certificate || it.topic == history.TiedCertificate ||
-		it.topic == history.PluginSecret || it.topic == history.LockedTeam || it.topic == history.ApprovedRequest ||
+		it.topic == history.PluginSecret || it.topic == history.LockedTeam || it.topic.IsTicket() ||
 		it.topic == history.OldToken && it.find(mayBeInBackup) == nil
 }
 

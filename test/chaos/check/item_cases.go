@@ -56,6 +56,17 @@ var itemCases = []itemCase{
 	{history.ApprovedRequest, itemUsedUp, afterOlderBackup, "approval:   of them, after the restore of an earlier backup"},
 	{history.ApprovedRequest, itemEnded, nil, "approval: collections of a request that a restore has ended"},
 
+	{history.AuthorizationCode, itemValid, nil, "code: first redemptions of an authorization code"},
+	{history.AuthorizationCode, itemMisused, nil, "code: requests with a code as their token"},
+	{history.AuthorizationCode, itemContested, nil, "code: redemptions that lost the race for the token"},
+	{history.AuthorizationCode, itemUsedUp, nil, "code: redemptions after a successful one"},
+	{history.AuthorizationCode, itemUsedUp, afterKill, "code:   of them, at a node that was killed since"},
+	{history.AuthorizationCode, itemUsedUp, afterOlderBackup, "code:   of them, after the restore of an earlier backup"},
+	{history.AuthorizationCode, itemEnded, nil, "code: redemptions of a code that a restore has ended"},
+	{history.AccessTokens, itemValid, nil, "consent: requests of sign-ins and consents at their entrances"},
+	{history.AccessTokens, itemMisused, nil, "consent: requests at other entrances"},
+	{history.AccessTokens, itemEnded, nil, "consent: requests after the revocation of their login"},
+
 	{history.ContainedLogin, itemEnded, nil, "theft: requests with a contained credential"},
 	{history.StolenLogin, itemValid, nil, "theft: requests with a released credential"},
 	{history.StolenLogin, itemEnded, nil, "theft: requests with a credential that an incident has ended"},

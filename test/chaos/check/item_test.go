@@ -205,13 +205,13 @@ func TestEveryItemCaseIsCounted(t *testing.T) {
 		}
 		if c.topic == history.Ciphertext || c.topic == history.Certificate || c.topic == history.LockedTeam ||
 			c.topic == history.TiedCertificate && c.state == itemEnded ||
-			(c.topic == history.PluginSecret || c.topic == history.ApprovedRequest) && c.state == itemUsedUp {
+			(c.topic == history.PluginSecret || c.topic.IsTicket()) && c.state == itemUsedUp {
 			s.restored(-10, 7)
 		}
 		if c.topic == history.ArchivedMoment {
 			s.fault(-20, -15, 0)
 		}
-		if c.topic != history.ApprovedRequest || c.state == itemUsedUp { // a restore would end the others
+		if !c.topic.IsTicket() || c.state == itemUsedUp { // a restore would end the others
 			s.restored(10, 20)
 		}
 		s.fault(30, 35, 0).add(history.Operation{Kind: history.RotateSealKey, Outcome: yes}, 40, 45)

@@ -25,6 +25,12 @@ const (
 	// ApprovedRequest is an access request. Its issue is the approval, and its one use collects the token. Every
 	// restore ends it. An approval by the requester and a collection by the approver are misuses.
 	ApprovedRequest Topic = "approved-request"
+	// AuthorizationCode is a code of the OIDC provider. Its one use redeems it. It lasts for a minute, and every
+	// restore ends it. A request with the code as its token is a misuse.
+	AuthorizationCode Topic = "authorization-code"
+	// AccessTokens are a sign-in and a consent of one login, with which they end. A request at an entrance for
+	// which they are not meant is a misuse.
+	AccessTokens Topic = "access-tokens"
 	// ContainedLogin is all that descends from a stolen login, until an incident contains it.
 	ContainedLogin Topic = "contained-login"
 	// StolenLogin is the same credentials from their release, if there is one, until an incident ends them.
@@ -70,6 +76,9 @@ const (
 	// OldSecretID is a secret ID of the old server with a few uses. It may be destroyed in the cluster.
 	OldSecretID Topic = "old-secret-id"
 )
+
+// IsTicket reports whether every restore ends the items of the topic.
+func (t Topic) IsTicket() bool { return t == ApprovedRequest || t == AuthorizationCode }
 
 // Source is the place at which a use asks for the status of a certificate.
 type Source string

@@ -182,6 +182,8 @@ type body struct {
 		}
 	} `json:"data"`
 	AccessToken    string   `json:"access_token"`
+	Code           string   `json:"code"`   // of an authorization
+	Active         bool     `json:"active"` // of an introspection
 	OAuthError     string   `json:"error_description"`
 	Errors         []string `json:"errors"`
 	UnhealthyCause string   `json:"unhealthy_cause"`

@@ -45,15 +45,16 @@ type Progress struct{ Operations, Failed uint64 }
 
 // Load sends the requests of all clients.
 type Load struct {
-	cfg        Config
-	transport  *transport
-	pool       *tokenPool
-	groups     secretGroups
-	number     atomic.Uint64
-	failed     atomic.Uint64
-	permits    chan struct{} // permits to send, issued at Config.Rate; nil for no limit
-	idempotent bool          // the servers support Idempotency-Key
-	hasPlugin  bool          // they host plugins
+	cfg         Config
+	transport   *transport
+	pool        *tokenPool
+	groups      secretGroups
+	number      atomic.Uint64
+	failed      atomic.Uint64
+	permits     chan struct{} // permits to send, issued at Config.Rate; nil for no limit
+	idempotent  bool          // the servers support Idempotency-Key
+	hasProvider bool          // they have an OIDC provider
+	hasPlugin   bool          // they host plugins
 	// neighborToken is that of the namespace neighbor, or "" if the servers have no namespaces.
 	neighborToken string
 	// approverToken is the login that approves requests, or "" if the servers have no offers.
@@ -111,6 +112,9 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	}
 	if err == nil {
 		err = l.prepareApprovals(ctx)
+	}
+	if err == nil {
+		err = l.prepareSignIn(ctx)
 	}
 	if err == nil {
 		l.idempotent, err = l.detectIdempotency(ctx)
@@ -263,6 +267,7 @@ func (l *Load) Run(ctx context.Context) {
 		{(*client).delegate}, {(*client).bindTokens}, {(*client).importKeys}, {(*client).showPasscode},
 		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},
 		{l.pki.play}, {l.ssh.play}, {(*client).stealLogin}, {(*client).collectApproval},
+		{(*client).redeemCode, (*client).redeemCode, (*client).useAccessTokens},
 		{(*client).runTeam, (*client).runTeam, (*client).lockTeam},
 	} {
 		start(func(c *client, ctx context.Context) { c.playRounds(ctx, rounds...) })

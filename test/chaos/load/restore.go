@@ -47,6 +47,7 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 	team := c.newTeam(history.LockedTeam, history.IssueItem)
 	secret, readSecret := c.storeSingleUse()
 	collected, uncollected := c.newApprovedRequest(), c.newApprovedRequest()
+	redeemed, unredeemed := c.newCode(), c.newCode()
 	unlockEarlier := c.lock(lockedBefore)
 	old, savedGroup := c.pool.currentTokens(), c.groups.current()
 	c.backupEpoch.Add(1)
@@ -72,6 +73,13 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 	}
 	if uncollected != nil {
 		defer uncollected.race()
+	}
+	if redeemed != nil {
+		redeemed.race()
+		defer redeemed.race()
+	}
+	if unredeemed != nil {
+		defer unredeemed.race()
 	}
 	task.Sleep(ctx, time.Duration(500+c.rand.IntN(3500))*time.Millisecond)
 	recent := c.pool.currentTokens()
