@@ -45,6 +45,7 @@ func (g *grove) verify(ctx context.Context, token string, _ *http.Request) (*aut
 }
 
 // exchange returns a child of a consent. Grove's API accepts that child, but not the consent itself.
+// The child lives for up to an hour, so a busy server should keep it for further calls.
 func (g *grove) exchange(ctx context.Context, consent string) (string, error) {
 	var answer struct {
 		AccessToken string `json:"access_token"`
