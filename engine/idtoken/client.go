@@ -32,6 +32,9 @@ const minSecret = 32
 type Client struct {
 	Name string `json:"-"` // the end of the setting's key
 
+	// Instance is random. It tells the client from a deleted one with the same name and ID.
+	Instance string `json:"instance"`
+
 	ID             string        `json:"client_id"`
 	Type           ClientType    `json:"client_type"`
 	SealedSecret   []byte        `json:"client_secret,omitempty"`

@@ -24,9 +24,10 @@ type KeySet struct {
 
 	pairs map[string]*keyPair // by their key ID
 	// decoded lets the next KeySet reuse the keys that have not changed.
-	decoded   map[setting.Version]*Key
-	version   setting.Version // of all keys
-	published *publishedKeys  // nil without keys
+	decoded    map[setting.Version]*Key
+	version    setting.Version // of all keys
+	published  *publishedKeys  // nil without keys
+	ofProvider bool            // the set is a result of Only
 }
 
 // publishedKeys is the encoded set of public keys. Strangers ask for it, so they share one copy.
@@ -90,14 +91,15 @@ func (s KeySet) updated(settings setting.Table) (next KeySet, err error) {
 	return next, nil
 }
 
-// Only returns the keys that satisfy keep, for Published.
+// Only returns the keys that satisfy keep, for Published at a provider.
 func (s KeySet) Only(keep func(name string) bool) KeySet {
 	kept := maps.Clone(s.ByName)
 	maps.DeleteFunc(kept, func(name string, _ *Key) bool { return !keep(name) })
-	if len(kept) == len(s.ByName) {
+	isWithheld := func(k *Key) bool { return !s.Publishes(k) }
+	if len(kept) == len(s.ByName) && !slices.ContainsFunc(slices.Collect(maps.Values(kept)), isWithheld) {
 		return s
 	}
-	return KeySet{ByName: kept}
+	return KeySet{ByName: kept, ofProvider: true}
 }
 
 // Published returns the JSON of the public keys that are valid at now. The caller must not change it.
@@ -110,6 +112,9 @@ func (s KeySet) Published(now token.Instant) ([]byte, error) {
 	}
 	public, from, until := []jose.JSONWebKey{}, token.Instant(0), token.Instant(math.MaxInt64)
 	for _, name := range slices.Sorted(maps.Keys(s.ByName)) {
+		if !s.Publishes(s.ByName[name]) {
+			continue
+		}
 		for _, p := range s.ByName[name].pairs() {
 			if p.expired(now) {
 				from = max(from, p.Deadline)
@@ -125,6 +130,10 @@ func (s KeySet) Published(now token.Instant) ([]byte, error) {
 	cached.json, cached.from, cached.until = append(text, '\n'), from, until
 	return cached.json, nil
 }
+
+// Publishes reports whether Published has the pairs of k. Only providers publish a key that no role may
+// use, because the writer of a client chooses the audience of its tokens.
+func (s KeySet) Publishes(k *Key) bool { return s.ofProvider || !k.ClientsOnly }
 
 // verifySignature reports whether a key that is valid at now has signed a JWT. If so, it decodes the claims.
 func (s KeySet) verifySignature(parsed *jwt.JSONWebToken, now token.Instant, claims ...any) bool {

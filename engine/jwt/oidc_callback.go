@@ -25,32 +25,33 @@ func (m *method) callback(ctx context.Context, rq *engine.Request) (*engine.Resp
 	case !engine.AddressAllowed(f.role.BoundCIDRs, rq.Client.Address):
 		return nil, engine.ErrForbidden
 	}
-	c, err := f.claims(ctx, m)
+	u, err := f.user(ctx, m)
 	if err != nil {
 		return f.reject(err)
 	}
-	if bound := f.role.Bounds.Subject; bound != "" && bound != c.text("sub") {
+	if bound := f.role.Bounds.Subject; bound != "" && bound != u.claims.text("sub") {
 		return f.reject(engine.Invalid("sub claim does not match bound subject"))
 	}
-	rs, err := f.role.loginResponse(ctx, rq, f.attempt.Role, c)
+	rs, err := f.role.loginResponse(ctx, rq, f.attempt.Role, u.claims)
 	if err != nil {
 		return f.reject(err)
 	}
+	rs.Login.JWT = u.barredToken
 	f.attempt.finish(rq.Storage)
 	tidy(rq)
 	return rs, nil
 }
 
-// claims returns the user's verified claims, from a code exchange or from the posted ID token.
-func (f *flow) claims(ctx context.Context, m *method) (claims, error) {
+// user returns the verified user, from a code exchange or from the posted ID token.
+func (f *flow) user(ctx context.Context, m *method) (user, error) {
 	switch code := f.rq.Text("code"); {
 	case code != "" && code != noCode:
 		return m.exchange(ctx, f, code)
 	case f.rq.Text("error") != "":
-		return nil, engine.Invalid("%s",
+		return user{}, engine.Invalid("%s",
 			truncate(loginFailed+" The provider answers: "+f.rq.Text("error")+" "+f.rq.Text("error_description")))
 	}
-	return f.postedClaims(ctx)
+	return f.postedUser(ctx)
 }
 
 // reject marks the attempt as finished and returns err after that write has committed. Errors other
@@ -144,19 +145,19 @@ func (m *method) resumeFlow(ctx context.Context, rq *engine.Request) (*flow, err
 	return f, err
 }
 
-// postedClaims returns the claims of the ID token that callbackPost has stored.
-func (f *flow) postedClaims(ctx context.Context) (claims, error) {
+// postedUser returns the user of the ID token that callbackPost has stored.
+func (f *flow) postedUser(ctx context.Context) (user, error) {
 	sealed, ok := f.rq.Storage.Find(f.attempt.key(postedPrefix))
 	if !ok {
-		return nil, errNoCodeOrToken
+		return user{}, errNoCodeOrToken
 	}
 	text, err := f.rq.Open(postedLabel, sealed)
 	if err != nil {
-		return nil, err
+		return user{}, err
 	}
 	t, err := f.verify(ctx, string(text))
 	if err != nil {
-		return nil, err
+		return user{}, err
 	}
-	return t.claims, nil
+	return newUser(t.claims, string(text)), nil
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -23,11 +24,28 @@ import (
 // exchange is the cached result of a code exchange. A provider accepts a code only once, but a
 // client may repeat its request.
 type exchange struct {
-	code   digest
-	claims claims
-	err    error // a permanent rejection
-	until  time.Time
+	code  digest
+	user  user
+	err   error // a permanent rejection
+	until time.Time
 }
+
+// user is what a provider has stated about the user of a browser login.
+type user struct {
+	claims claims
+	// barredToken is the ID token if it has idtoken.NoLoginClaim. It logs in at other clusters than its own.
+	barredToken string
+}
+
+// newUser returns the user of a verified ID token.
+func newUser(c claims, idToken string) user {
+	if _, marked := c[idtoken.NoLoginClaim]; marked {
+		return user{claims: c, barredToken: idToken}
+	}
+	return user{claims: c}
+}
+
+func (u user) clone() user { return user{maps.Clone(u.claims), u.barredToken} }
 
 // exchangeKey identifies the exchange of one attempt.
 type exchangeKey struct {
@@ -40,53 +58,55 @@ func (k exchangeKey) team() namespace.ID { return k.owner }
 // exchangeTTL is how long an exchange is cached.
 const exchangeTTL = time.Minute
 
-// exchange returns the claims for an authorization code. A node accepts only one code per attempt.
-func (m *method) exchange(ctx context.Context, f *flow, code string) (claims, error) {
+// exchange returns the user for an authorization code. A node accepts only one code per attempt.
+func (m *method) exchange(ctx context.Context, f *flow, code string) (user, error) {
 	if f.config.implicitFlow() {
-		return nil, engine.Invalid(loginFailed + " A code was received, but oidc_response_types is id_token.")
+		return user{}, engine.Invalid(loginFailed + " A code was received, but oidc_response_types is id_token.")
 	}
 	key, sum := exchangeKey{f.rq.Outside.Team(), digestOf(f.rq.Mount.UUID, f.attempt.derive("key"))}, digestOf(code)
 	if x, ok := m.exchanges.get(key); ok && x.until.After(m.clock()) {
 		if x.code != sum {
-			return nil, errState
+			return user{}, errState
 		}
-		return maps.Clone(x.claims), x.err
+		return x.user.clone(), x.err
 	}
 	// A burst may evict the entry before the handler runs again.
-	c, err := engine.Once(f.rq, "code exchange", func() (claims, error) { return f.redeemCode(ctx, code) })
+	u, err := engine.Once(f.rq, "code exchange", func() (user, error) { return f.redeemCode(ctx, code) })
 	var refused *fsm.Error
 	if err == nil || errors.As(err, &refused) && refused.Code == fsm.Invalid {
-		m.exchanges.add(key, &exchange{sum, c, err, m.clock().Add(exchangeTTL)})
+		m.exchanges.add(key, &exchange{sum, u, err, m.clock().Add(exchangeTTL)})
 	}
-	return maps.Clone(c), err
+	return u.clone(), err
 }
 
 // redeemCode exchanges a code at the provider and verifies the returned ID token.
-func (f *flow) redeemCode(ctx context.Context, code string) (claims, error) {
+func (f *flow) redeemCode(ctx context.Context, code string) (user, error) {
 	secret, err := f.rq.Open(secretLabel, f.config.Client.Secret)
 	if err != nil {
-		return nil, err
+		return user{}, err
 	}
 	client := oidc.ClientContext(ctx, f.source.client)
 	got, err := f.config.oauthConfig(f.provider, f.role, f.attempt.Redirect, string(secret)).Exchange(client, code,
 		oauth2.VerifierOption(f.attempt.verifier()))
 	if err != nil {
-		return nil, exchangeFailure(err)
+		return user{}, exchangeFailure(err)
 	}
 	text, ok := got.Extra("id_token").(string)
 	if !ok {
-		return nil, engine.Invalid(loginFailed + " Error exchanging oidc code: the provider returned no id_token.")
+		return user{}, engine.Invalid(loginFailed + " Error exchanging oidc code: the provider returned no id_token.")
 	}
 	t, err := f.verify(ctx, text)
 	if err != nil {
-		return nil, err
+		return user{}, err
 	}
 	for name, value := range map[string]string{"at_hash": got.AccessToken, "c_hash": code} {
 		if err := t.checkHash(name, value); err != nil {
-			return nil, engine.Invalid("%v", err)
+			return user{}, engine.Invalid("%v", err)
 		}
 	}
-	return f.addUserInfo(client, t.claims, got)
+	u := newUser(t.claims, text)
+	u.claims, err = f.addUserInfo(client, u.claims, got)
+	return u, err
 }
 
 // exchangeFailure classifies err as a rejected code or an unreachable provider.

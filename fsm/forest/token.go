@@ -110,6 +110,23 @@ func (t Token) VisitDescendants(budget *int, visit func(Token)) bool {
 	return true
 }
 
+// Children yields the children of the token, newest first. That includes revoked ones until they are
+// reclaimed.
+func (t Token) Children(yield func(Token) bool) {
+	nodes := &t.forest.nodes
+	for r := nodes.detail(t.ref).links.child; r != 0 && yield(t.forest.Token(r)); {
+		r = nodes.detail(r).links.older
+	}
+}
+
+// AccessKind returns the kind of token.Record.Access.
+func (t Token) AccessKind() token.AccessKind {
+	if kind := token.AccessOf(t.Path()).Kind; kind != "" && t.Limits() != "" {
+		return kind
+	}
+	return ""
+}
+
 // Record returns a copy of the token that shares no mutable memory with the forest.
 func (f *Forest) Record(r Ref) token.Record {
 	n := f.nodes.get(r)

@@ -18,8 +18,21 @@ type Subject struct {
 	Entity identity.ID // zero if there is none
 	// ByHolder keeps a new subject out of the reserve of a global quota. No count depends on it.
 	ByHolder bool
+	// ByConsent keeps a new subject out of the last tenth of every limit, and out of as many further
+	// places as Siblings, the number of children that its consent has. No count depends on them.
+	ByConsent bool
+	Siblings  int
 	// WrappedBy is the tree that has made a wrapping token without sudo, and "" for any other subject.
 	WrappedBy token.Accessor
+}
+
+// Spares returns the number of places of a limit that must stay free beside the subject. A server that
+// exchanges a consent in a loop therefore takes less than half of the places that it finds.
+func (s Subject) Spares(limit int) int {
+	if !s.ByConsent {
+		return 0
+	}
+	return limit/10 + s.Siblings
 }
 
 // OfToken returns the subject of a token with the given source path, token role and login.

@@ -573,4 +573,5 @@ const (
 	NotApproved             Reason = 2223
 	LoginWithoutAccount     Reason = 2224
 	OfferDescription        Reason = 2225
+	ConsentShareExceeded    Reason = 2240
 )

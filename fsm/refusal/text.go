@@ -437,6 +437,8 @@ var texts = map[Reason]string{
 		"logins and callers with sudo; revoke tokens or leases, or wait until some expire",
 	WrappingShareExceeded: "request path %q: lease count quota exceeded: " +
 		"the quota %q allows one tree of tokens %d wrapping tokens; unwrap some, or wait until they expire",
+	ConsentShareExceeded: "request path %q: lease count quota exceeded: the quota %q keeps its other places for " +
+		"logins and other applications; reuse the token of an exchange, or revoke it after its use",
 	LeaseQuotaRecounting: "the lease count quotas have changed, " +
 		"and the cluster is counting their tokens and leases: try again",
 

@@ -86,7 +86,8 @@ func withinLogin(rq *request.Context, login *token.Record, ttl time.Duration) ti
 
 // admitSignIn returns the token id if it is the access token of a sign-in at that provider, and passes
 // all gates. Otherwise it returns nil. Like an introspection, it spends nothing, but needs a unit in the
-// budgets of the login.
+// budgets of the login. The addresses of the login are those of the browser, which authorize has checked.
+// The application calls from its own, and learns only the claims of its ID token.
 func admitSignIn(rq *request.Context, id token.ID, provider string) (*token.Record, error) {
 	if id == "" {
 		return nil, nil
@@ -98,12 +99,14 @@ func admitSignIn(rq *request.Context, id token.ID, provider string) (*token.Reco
 	if access := t.Record.Access(); access.Kind != token.SignIn || access.Target != provider {
 		return nil, nil
 	}
-	a := t.Admission(rq, request.PolicyGate)
+	a := t.Admission(rq, request.PolicyGate, request.AddressGate)
 	a.AtUserInfo = true
 	a.Cost = 1
 	switch gate, err := rq.Gatekeeper().Admit(a); gate {
 	case request.NoGate:
 		return &t.Record, nil
+	case request.AudienceGate:
+		return nil, newError(http.StatusForbidden, "access_denied", describeError(err))
 	case request.ClockGate:
 		return nil, err
 	}

@@ -66,6 +66,7 @@ func (z *authorization) askForConsent(g *grant, parameters map[string]string) (*
 	}
 	end := rq.State.Now.Add(withinLogin(rq, &rq.Caller, resource.TTL))
 	g.Consent = &consent{Resource: resource.Name, URI: resource.URI, Policies: held, End: end}
+	g.Instances = request.GrantOf(z.provider.name, z.client, resource)
 	if !rq.Fields.Has(approvedScope) {
 		body := map[string]any{"consent": z.preview(g, resource, withheld)}
 		for name, value := range parameters {
@@ -158,6 +159,12 @@ func receiverOf(redirectURI string) string {
 	return u.Scheme + "://" + u.Host
 }
 
+// isLocalRedirect reports whether a program on the person's computer gets the code, instead of a web server.
+func isLocalRedirect(redirectURI string) bool {
+	u, err := url.Parse(redirectURI)
+	return err != nil || u.Scheme != "https" || isLoopback(u)
+}
+
 // limitToApproval takes away what the page has not shown. The rights of the person, the resource and the
 // end of the login may have grown while she read it.
 func (c *consent) limitToApproval(rq *request.Context) error {
@@ -212,6 +219,7 @@ func (r *redemption) grantConsent() (*wire.Response, error) {
 	id, rec, err := accessTerms{
 		access:   token.Access{Kind: token.Consent, Target: c.Resource, Client: r.client.Name},
 		audience: c.URI, scope: held, generations: 2, ttl: c.End.Sub(rq.State.Now).Truncate(time.Second),
+		meta: map[string]string{request.GrantMeta: r.grant.Instances},
 	}.draft(rq, &r.login)
 	if err != nil {
 		return nil, err

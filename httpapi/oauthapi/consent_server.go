@@ -8,7 +8,7 @@ import (
 )
 
 // servesAResource reports whether the caller has logged in with the AppRole of a resource. It then
-// needs no grant to introspect the consents to that resource.
+// needs no grant to introspect and revoke the consents to that resource.
 func servesAResource(rq *request.Context) bool {
 	if rq.Caller.Meta["role_name"] == "" {
 		return false

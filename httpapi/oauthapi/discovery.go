@@ -1,6 +1,7 @@
 package oauthapi
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tokengrove/grove/engine/idtoken"
@@ -53,11 +54,11 @@ func (a *api) publishedKeys(rq *request.Context) (*wire.Response, error) {
 func publish(rq *request.Context, keys idtoken.KeySet) (*wire.Response, error) {
 	body, err := keys.Published(rq.State.Now)
 	rs := &wire.Response{RenderedBody: body}
-	if len(keys.ByName) > 0 {
-		rs.MaxAge = keysMaxAge
-	}
 	for _, k := range keys.ByName {
-		rs.MaxAge = min(rs.MaxAge, max(k.Rotated.Add(k.RotationPeriod).Sub(rq.State.Now), time.Second))
+		if keys.Publishes(k) {
+			untilRotation := max(k.Rotated.Add(k.RotationPeriod).Sub(rq.State.Now), time.Second)
+			rs.MaxAge = min(cmp.Or(rs.MaxAge, keysMaxAge), untilRotation)
+		}
 	}
 	return rs, err
 }

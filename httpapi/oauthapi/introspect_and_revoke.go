@@ -31,7 +31,7 @@ func (a *api) oauthRoutes() []request.Route {
 			Ops: request.Ops{acl.Update: introspection},
 		},
 		{
-			Path: oauthPath + "revoke", Entrance: request.ByOAuthClient,
+			Path: oauthPath + "revoke", Entrance: request.ByOAuthClient, WaivesGrant: servesAResource,
 			SingleFields: singleFields("token", "token_type_hint"),
 			Ops:          request.Ops{acl.Update: request.Write(fields, revoke)},
 		},
@@ -201,6 +201,9 @@ func setOwner(claims map[string]any, o fsm.Owner) {
 // client from ending a token that has leaked.
 func revoke(rq *request.Context) (*wire.Response, error) {
 	id := token.ID(rq.Fields.Text("token"))
+	if rq.Auth.WithoutGrant {
+		return revokeServed(rq, id)
+	}
 	if _, err := rq.Tokens().BarAdoption(id); err != nil {
 		return nil, err
 	}
@@ -216,4 +219,21 @@ func revoke(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	return rq.CommitAndRespond(rq.KeyResolver().RevocationOf(id), &wire.Response{PlainBody: struct{}{}})
+}
+
+// revokeServed is revoke for the server of a resource, which may end the consents to it and their children.
+func revokeServed(rq *request.Context, id token.ID) (*wire.Response, error) {
+	done := &wire.Response{PlainBody: struct{}{}}
+	rec, alive := rq.Tokens().Find(fsm.Target{Token: rq.KeyResolver().TokenHash(id)})
+	switch {
+	case id == "":
+		return nil, apierror.BadRequest("the body needs the parameter token")
+	case !alive && !rq.State.BarrierPassed:
+		return nil, apierror.ErrStale // the replica may lack the token
+	case !alive:
+		return done, nil
+	case servedURI(rq, &rq.Caller, &rec) == "":
+		return nil, apierror.ErrPermissionDenied
+	}
+	return rq.CommitAndRespond(rq.KeyResolver().RevocationOf(id), done)
 }

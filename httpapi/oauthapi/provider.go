@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine/idtoken"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -71,15 +70,6 @@ func requestedProvider(rq *request.Context) (*provider, error) {
 }
 
 func (p *provider) issuer() string { return p.base + providerURLPath + p.name }
-
-// personOf returns the entity of a login, or of its access token, as applications see it.
-func personOf(rq *request.Context, rec *token.Record) *request.EntityValues {
-	person := rq.Node.EntityValues(rec)
-	if len(rec.Constraints.Scope()) > 0 { // as in an introspection
-		person.HideGroups()
-	}
-	return person
-}
 
 // checkAssignment returns a refusal with that status and code unless a person may sign in at a client.
 func checkAssignment(rq *request.Context, c *idtoken.Client, person *request.EntityValues, status int, code string) error {

@@ -56,6 +56,7 @@ func (a *api) authorizeRoutes() []request.Route {
 type grant struct {
 	Provider    string    `json:"provider"`
 	ClientID    string    `json:"client_id"`
+	Instances   string    `json:"instances"` // see request.GrantOf
 	RedirectURI string    `json:"redirect_uri"`
 	Challenge   challenge `json:"challenge,omitzero"`
 	Nonce       string    `json:"nonce,omitempty"`
@@ -141,6 +142,12 @@ func (z *authorization) respond(parameters map[string]string) (*wire.Response, e
 	if z.rq.Fields.Text("resource") != "" {
 		return z.askForConsent(g, parameters)
 	}
+	// Any program on the person's computer can pose as such a client, and a sign-in shows no page (RFC 8252, 8.6).
+	isNative := z.client.IsPublic() && isLocalRedirect(g.RedirectURI)
+	if isNative && len(resourcesOfClient(z.rq.Scope().Settings(), z.client.Name)) > 0 {
+		return nil, badRequest("invalid_target", "the public client %s belongs to a resource, so it must send "+
+			"the parameter resource: register another client for sign-ins", z.client.Name)
+	}
 	if err := z.keepSubject(); err != nil {
 		return nil, err
 	}
@@ -180,6 +187,7 @@ func (z *authorization) parseGrant() (*grant, error) {
 	return &grant{
 		Provider: z.provider.name, ClientID: z.client.ID, RedirectURI: f.Text("redirect_uri"), Challenge: c,
 		Nonce: f.Text("nonce"), Scopes: z.provider.Supported(scopes),
+		Instances: request.GrantOf(z.provider.name, z.client, nil),
 	}, nil
 }
 
@@ -192,7 +200,7 @@ func (z *authorization) checkPerson() (err error) {
 	if e, ok := errors.AsType[*fsm.Error](err); ok {
 		return badRequest("access_denied", "%s", e.Message)
 	}
-	return cmp.Or(err, checkAssignment(rq, z.client, personOf(rq, &rq.Caller), http.StatusBadRequest, "access_denied"))
+	return cmp.Or(err, checkAssignment(rq, z.client, rq.Node.PersonOf(&rq.Caller), http.StatusBadRequest, "access_denied"))
 }
 
 // checkLoginAge refuses a login that is older than max_age or prompt allow. It reports whether they limit the age.

@@ -3,6 +3,7 @@ package oauthapi
 import (
 	"cmp"
 	"encoding/hex"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,9 @@ const (
 	clientIDBytes      = 16
 	clientSecretBytes  = 32
 )
+
+// instanceBytes is the size of the Instance of a client or a resource.
+const instanceBytes = 8
 
 func (a *api) clientRoutes() []request.Route {
 	fields := engine.Fields{
@@ -102,14 +106,14 @@ func (a *api) writeClient(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkGrantTypes(rq), a.setFixedFields(rq, settings, c)); err != nil {
+	if err := cmp.Or(checkResourceRights(rq, settings), checkGrantTypes(rq), a.setFixedFields(rq, settings, c)); err != nil {
 		return nil, err
 	}
 	setList(rq, "redirect_uris", &c.RedirectURIs)
 	setList(rq, "assignments", &c.Assignments)
 	engine.Set(rq.Fields, "id_token_ttl", &c.IDTokenTTL)
 	engine.Set(rq.Fields, "access_token_ttl", &c.AccessTokenTTL)
-	dependencies := []string{idtoken.KeyPrefix + c.Key}
+	dependencies := []string{idtoken.KeyPrefix + c.Key, request.ResourcePrefix}
 	for _, name := range c.Assignments {
 		if !idtoken.Exists(settings, idtoken.AssignmentPrefix+name) {
 			return nil, apierror.BadRequest("assignment %.256q does not exist: write it at %s first, or use %s",
@@ -138,6 +142,19 @@ func (a *api) writeClient(rq *request.Context) (*wire.Response, error) {
 		rq.Advise("Nobody can sign in until the allowed_client_ids of the key %s have the ID of this client", c.Key)
 	}
 	return nil, save(rq, settings, idtoken.ClientPrefix+rq.Fields.Text("name"), c, dependencies...)
+}
+
+// checkResourceRights refuses a caller that may not update each resource of the client. The redirect URIs
+// and the assignments of the client decide where the consents of those resources go.
+func checkResourceRights(rq *request.Context, settings setting.Table) error {
+	for _, name := range resourcesOfClient(settings, rq.Fields.Text("name")) {
+		update := acl.Request{Op: acl.Update, Path: resourcesPath + name}
+		if !rq.Scope().TokenACL(&rq.Caller, 0).Allowed(update).Allowed {
+			return apierror.New(http.StatusForbidden,
+				"permission denied: the client belongs to a resource, so its change also needs update on "+update.Path)
+		}
+	}
+	return nil
 }
 
 // checkGrantTypes refuses the values of OpenBao's fields that ask for another grant than the code.
@@ -171,6 +188,9 @@ func (a *api) setFixedFields(rq *request.Context, settings setting.Table, c *idt
 	}
 	if other := clients.ByID[c.ID]; other != nil {
 		return apierror.BadRequest("the client %q already has this client_id", other.Name)
+	}
+	if c.Instance, err = randomHex(rq, instanceBytes); err != nil {
+		return err
 	}
 	if c.ID == "" {
 		c.ID, err = randomHex(rq, clientIDBytes)

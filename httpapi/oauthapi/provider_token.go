@@ -26,6 +26,9 @@ const (
 	scopeMeta = "scope"
 	// maxRedemptions limits how often a code is checked while the rights of its login change.
 	maxRedemptions = 20
+	// maxSignIns is the number of access tokens that a login keeps for one client. An application that
+	// renews its sign-in every minute would otherwise fill the person's quota within a day.
+	maxSignIns = 10
 )
 
 var errInvalidCode = badRequest("invalid_grant", "the code is unknown, expired or used, or its login has ended "+
@@ -183,7 +186,14 @@ func (r *redemption) checkGrant() error {
 	if err := cmp.Or(g.Challenge.verify(f.Text("code_verifier")), r.checkResource()); err != nil {
 		return err
 	}
-	return checkAssignment(r.rq, r.client, personOf(r.rq, &r.login), http.StatusBadRequest, "invalid_request")
+	var resource *request.Resource
+	if g.Consent != nil {
+		resource = request.LoadResource(r.rq.Scope().Settings(), g.Consent.Resource)
+	}
+	if g.Instances != request.GrantOf(g.Provider, r.client, resource) {
+		return badRequest("invalid_grant", "the client or the resource of the code was deleted")
+	}
+	return checkAssignment(r.rq, r.client, r.rq.Node.PersonOf(&r.login), http.StatusBadRequest, "invalid_request")
 }
 
 // signIn returns an ID token, and an access token for the user info.
@@ -191,7 +201,7 @@ func (r *redemption) signIn() (*wire.Response, error) {
 	scopes := r.provider.Supported(r.grant.Scopes)
 	scope := strings.Join(append([]string{idtoken.OpenIDScope}, scopes...), " ")
 	id, rec, err := draftSignIn(r.rq, &r.login, r.provider.name, r.client.Name, r.client.ID, r.client.AccessTokenTTL,
-		map[string]string{scopeMeta: scope})
+		map[string]string{scopeMeta: scope, request.GrantMeta: r.grant.Instances})
 	if err != nil {
 		return nil, err
 	}
@@ -199,12 +209,29 @@ func (r *redemption) signIn() (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.endOldSignIns(rec.Path); err != nil {
+		return nil, err
+	}
 	return r.issue(id, &rec, map[string]any{"id_token": signed, "scope": scope})
+}
+
+// endOldSignIns makes room for one more token with that source path below the login. Such tokens hold
+// no leases, so nothing ends with them.
+func (r *redemption) endOldSignIns(path string) error {
+	rq, key := r.rq, codeKey(r.rq, r.code)
+	var earlier []token.Hash
+	rq.Scope().View(func(v fsm.ScopeView) { earlier = v.Tickets().Redeemed(codePurpose, key, path, rq.State.Now) })
+	for _, old := range earlier[min(len(earlier), maxSignIns-1):] {
+		if _, err := rq.ProposeAside(rq.Ctx, &fsm.RevokeToken{Target: fsm.Target{Token: old}}); err != nil {
+			return fsm.Errorf(fsm.Unavailable, "cannot end an earlier access token of this client: %v", err)
+		}
+	}
+	return nil
 }
 
 // signIDToken returns the ID token. It expires no later than the login.
 func (r *redemption) signIDToken(accessToken token.ID, scopes []string) (signed string, err error) {
-	rq, person := r.rq, personOf(r.rq, &r.login)
+	rq, person := r.rq, r.rq.Node.PersonOf(&r.login)
 	now := rq.Clock().Time(rq.State.Now)
 	claims, err := idtoken.ScopeClaims(rq.Scope().Settings(), scopes, person, now)
 	if err != nil {

@@ -3,7 +3,6 @@ package oauthapi
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine/idtoken"
@@ -30,22 +29,9 @@ func userInfo(rq *request.Context, p *provider) (*wire.Response, error) {
 	if rec == nil {
 		return nil, cmp.Or(err, errInvalidAccessToken)
 	}
-	settings := rq.Scope().Settings()
-	c, err := idtoken.LoadClient(settings, rec.Access().Client)
-	switch {
-	case err != nil:
-		return nil, err
-	case c == nil || !slices.Contains(rec.Constraints.Audience(), c.ID):
-		return nil, newError(http.StatusForbidden, "access_denied", "the client of the access token is deleted")
-	case !p.Allows(c.ID):
-		return nil, newError(http.StatusForbidden, "access_denied", notAllowedAtProvider)
-	}
-	person := personOf(rq, rec)
-	if err := checkAssignment(rq, c, person, http.StatusForbidden, "access_denied"); err != nil {
-		return nil, err
-	}
+	person := rq.Node.PersonOf(rec)
 	scopes := p.Supported(strings.Fields(rec.Meta[scopeMeta]))
-	claims, err := idtoken.ScopeClaims(settings, scopes, person, rq.Clock().Time(rq.State.Now))
+	claims, err := idtoken.ScopeClaims(rq.Scope().Settings(), scopes, person, rq.Clock().Time(rq.State.Now))
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ const registrationSuffix = "/register"
 const maxRegisteredURIs = 64
 
 func (a *api) registrationRoute() request.Route {
-	fields := engine.Fields{"redirect_uris": engine.Array}
+	fields := engine.Fields{"redirect_uris": engine.Array, "client_name": engine.Text}
 	return request.Route{
 		Path: providerRoute + registrationSuffix, Entrance: request.Public, PlainFields: []string{"redirect_uris"},
 		Ops: request.Ops{acl.Update: request.Query(fields, a.register)},
@@ -26,7 +26,7 @@ func (a *api) registrationRoute() request.Route {
 }
 
 // register serves programs that insist on dynamic registration (RFC 7591). It stores nothing, and returns a
-// client that an administrator has registered. The program's other wishes, such as its name, have no effect.
+// client that an administrator has registered. The program's name only decides between several such clients.
 func (a *api) register(rq *request.Context) (*wire.Response, error) {
 	p, err := requestedProvider(rq)
 	if err != nil {
@@ -41,18 +41,37 @@ func (a *api) register(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	program := strings.ReplaceAll(rq.Fields.Text("client_name"), " ", "-") // no name of a client has a space
+	var names []string
+	var chosen *idtoken.Client
 	for _, c := range clients.All {
 		isForeign := func(uri string) bool { return !c.AllowsRedirect(uri) }
 		matches := c.IsPublic() && p.Allows(c.ID) && !slices.ContainsFunc(uris, isForeign)
-		if matches && len(resourcesOfClient(settings, c.Name)) > 0 {
-			return &wire.Response{Status: http.StatusCreated, PlainBody: map[string]any{
-				"client_id": c.ID, "client_name": c.Name, "redirect_uris": uris, "token_endpoint_auth_method": "none",
-				"grant_types": []string{codeGrant}, "response_types": []string{"code"},
-			}}, nil
+		if !matches || len(resourcesOfClient(settings, c.Name)) == 0 {
+			continue
 		}
+		if strings.EqualFold(c.Name, program) {
+			return registered(c, uris), nil
+		}
+		names = append(names, c.Name)
+		chosen = c
 	}
-	return nil, badRequest("invalid_redirect_uri", "an administrator must register a public client with the "+
-		"redirect_uris %s, and add it to a resource", request.ListNames(uris))
+	switch len(names) {
+	case 0:
+		return nil, badRequest("invalid_redirect_uri", "an administrator must register a public client with the "+
+			"redirect_uris %s, and add it to a resource", request.ListNames(uris))
+	case 1:
+		return registered(chosen, uris), nil
+	}
+	return nil, badRequest("invalid_client_metadata", "several clients have these redirect_uris: "+
+		"send one of their names as client_name, or configure its client_id: %s", request.ListNames(names))
+}
+
+func registered(c *idtoken.Client, uris []string) *wire.Response {
+	return &wire.Response{Status: http.StatusCreated, PlainBody: map[string]any{
+		"client_id": c.ID, "client_name": c.Name, "redirect_uris": uris, "token_endpoint_auth_method": "none",
+		"grant_types": []string{codeGrant}, "response_types": []string{"code"},
+	}}
 }
 
 // hasMetadataClient reports whether a provider allows a client whose ID is the URL of a metadata document.

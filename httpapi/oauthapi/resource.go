@@ -133,6 +133,11 @@ func writeResource(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !rq.Auth.TargetExists {
+		if r.Instance, err = randomHex(rq, instanceBytes); err != nil {
+			return nil, err
+		}
+	}
 	engine.Set(rq.Fields, "uri", &r.URI)
 	engine.Set(rq.Fields, "ttl", &r.TTL)
 	engine.Set(rq.Fields, "clients", &r.Clients)
@@ -170,12 +175,15 @@ func checkResourceURI(uri string) error {
 		return apierror.BadRequest("uri: want the address of the server, such as https://notes.example.com/mcp, "+
 			"with at most %d ASCII characters, and without a user, a fragment, spaces or commas", token.MaxConstraintText)
 	}
-	address, _ := netip.ParseAddr(u.Hostname())
-	isLoopback := address.IsLoopback() || u.Hostname() == "localhost"
-	if u.Scheme == "https" || (u.Scheme == "http" && isLoopback) {
+	if u.Scheme == "https" || (u.Scheme == "http" && isLoopback(u)) {
 		return nil
 	}
 	return apierror.BadRequest("uri: want the scheme https, or http with a loopback address")
+}
+
+func isLoopback(u *url.URL) bool {
+	address, _ := netip.ParseAddr(u.Hostname())
+	return address.IsLoopback() || u.Hostname() == "localhost"
 }
 
 func checkOfferedPolicies(names []string) error {

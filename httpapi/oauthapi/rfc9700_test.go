@@ -198,7 +198,7 @@ func loopbackPortsVary(s *consentServer) {
 		"http://127.0.0.1:4711/callback": 200, "http://127.0.0.1:4711/other": 400, "http://127.0.0.2:4711/callback": 400,
 		"http://127.0.0.1:1@other.example/callback": 400, "http://127.0.0.1.other.example/callback": 400,
 	} {
-		s.AskForCode(s.login, obj{"scope": "openid", "redirect_uri": uri}).Want(status)
+		s.AskForCode(s.login, obj{"resource": notesURI, "redirect_uri": uri}).Want(status)
 	}
 }
 

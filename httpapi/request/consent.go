@@ -21,6 +21,8 @@ type Resource struct {
 	Clients  []string      `json:"clients"`  // sorted names
 	Policies []string      `json:"policies"` // sorted; offered as scopes
 	TTL      time.Duration `json:"ttl"`
+	// Instance is random. It tells the resource from a deleted one with the same name.
+	Instance string `json:"instance"`
 	// AppRole names the role of the server, and Mount is the UUID of that role's method. Both may be empty.
 	AppRole string `json:"approle,omitempty"`
 	Mount   string `json:"mount,omitempty"`
@@ -55,18 +57,6 @@ func (r *Resource) IsServedBy(rec *token.Record) bool {
 	return rec.Login.Mount == r.Mount && rec.Meta["role_name"] == r.AppRole
 }
 
-// isOffered reports whether rec is a consent, or the child of one, that its resource still offers. It
-// must not be called inside a view.
-func (n *Node) isOffered(rec *token.Record) bool {
-	access := rec.Access()
-	if access.Kind != token.Consent && access.Kind != token.Exchanged {
-		return false
-	}
-	c := rec.Constraints.Unpack()
-	r := LoadResource(n.root().Settings(), access.Target)
-	return len(c.Audience) == 1 && r.Offers(access.Client, c.Audience[0], c.Scope)
-}
-
 // exchangesConsent reports whether the server of a resource exchanges rec, a consent to that resource.
 func (rq *Context) exchangesConsent(rec *token.Record) bool {
 	x := rq.Input.Exchange
@@ -75,7 +65,10 @@ func (rq *Context) exchangesConsent(rec *token.Record) bool {
 
 // describeAccess adds to a what checkAccess needs to know about a.Token.
 func (rq *Context) describeAccess(a *Admission) {
-	a.Offered = rq.Node.isOffered(a.Token)
+	if a.Token.Access().Kind == "" {
+		return
+	}
+	a.Withdrawal = rq.Node.withdrawalOf(a.Token, rq.State.Now)
 	if rq.exchangesConsent(a.Token) {
 		a.Audience = func(name string) bool { return name == rq.Input.Exchange.Resource }
 	}
@@ -87,8 +80,6 @@ var (
 		"permission denied: the token of a sign-in opens only the userinfo endpoint of its provider")
 	errOnlyResource = apierror.New(http.StatusForbidden,
 		"permission denied: the token of a consent works only at its resource, whose AppRole can exchange it")
-	errNotOffered = apierror.New(http.StatusForbidden,
-		"permission denied: the resource no longer offers this consent: ask the person for a new one")
 )
 
 // checkAccess confines the access tokens of the OIDC provider. An entrance that knows nothing about them
@@ -100,8 +91,6 @@ func checkAccess(a Admission) error {
 		return errOnlyUserInfo
 	case kind == token.Consent && a.Audience == nil:
 		return errOnlyResource
-	case (kind == token.Consent || kind == token.Exchanged) && !a.Offered:
-		return errNotOffered
 	}
-	return nil
+	return a.Withdrawal
 }

@@ -128,7 +128,8 @@ type Admission struct {
 	// is that of a sign-in or a consent.
 	Audience   func(name string) bool
 	AtUserInfo bool // the entrance is the only one for the token of a sign-in
-	Offered    bool // the resource of a consent still offers it
+	// Withdrawal is nil unless Token is an access token whose code could no longer be redeemed.
+	Withdrawal error
 	Permission Permission
 	Rate       RateCounter // nil if the request is not counted
 	Cost       uint64      // the units that each budget of the token must have left

@@ -65,10 +65,11 @@ func (o Origins) LoginBar(asOwner bool) engine.LoginBar {
 }
 
 // isLogin reports whether c is the token of a login. An adopted token records no login mount, so only
-// its path shows that it comes from a login.
+// its path shows that it comes from a login method.
 func isLogin(c *token.Record) bool {
-	isDerived := strings.HasPrefix(namespace.NameOf(c.Path), TokenMount) || c.IsCollected()
-	return c.FromLogin() || !isDerived
+	path := namespace.NameOf(c.Path)
+	isOfMethod := strings.HasPrefix(path, "auth/") && !strings.HasPrefix(path, TokenMount)
+	return c.FromLogin() || isOfMethod
 }
 
 // isOnlyBoundLogin reports whether c is a login without other constraints than a binding. Such a token

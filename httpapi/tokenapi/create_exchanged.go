@@ -22,12 +22,13 @@ func (d *tokenDraft) checkExchange() error {
 	return rq.Input.Exchange.Check(rq.Node.PolicyNames(&rq.Caller), rq.Caller.Constraints.Audience())
 }
 
-// markChildOfConsent gives the child of a consent the source path by which the gates find its resource.
+// markChildOfConsent gives the child of a consent the source path and the grant that the gates check.
 func (d *tokenDraft) markChildOfConsent() error {
 	if access := d.rq.Caller.Access(); access.Kind == token.Consent {
 		access.Kind = token.Exchanged
 		d.rec.Path = access.Path()
 		d.rec.DisplayName = string(access.Kind) + "-" + access.Target
+		d.rec.Meta = map[string]string{request.GrantMeta: d.rq.Caller.Meta[request.GrantMeta]}
 	}
 	return nil
 }

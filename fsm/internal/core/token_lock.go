@@ -248,9 +248,20 @@ func (ts *Tokens) plainLocksOf(ref forest.Ref, now token.Instant) []Lock {
 		return ts.withHolderLocks(nil, ref, now)
 	}
 	now = ts.Meta.Now(now)
+	return ts.withHolderLocks(ts.filterLocksOf(ref, now), ref, now)
+}
+
+// filterLocksOf returns the locks with a filter that suspend a token. An access token is a part of its
+// login, so it also has the locks of its parent.
+func (ts *Tokens) filterLocksOf(ref forest.Ref, now token.Instant) []Lock {
 	s := ts.subject(ref, now)
-	return ts.withHolderLocks(ts.FilterLocks.Matching(now, func(l *CompiledLock) bool { return s.LockedBy(&l.Selector) }),
-		ref, now)
+	var inherited []Lock
+	if ts.Forest.Token(ref).AccessKind() != "" && ts.Forest.Parent(ref) != 0 {
+		inherited = ts.filterLocksOf(ts.Forest.Parent(ref), now)
+	}
+	return ts.FilterLocks.Matching(now, func(l *CompiledLock) bool {
+		return s.LockedBy(&l.Selector) || slices.Contains(inherited, l.Lock)
+	})
 }
 
 // plainBatchLocks is BatchLocks without the containments.

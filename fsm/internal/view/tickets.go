@@ -62,3 +62,11 @@ func (v Tickets) Find(purpose string, key token.Hash, now token.Instant) (payloa
 	}
 	return ticket.Find(v.m, purpose, key, now)
 }
+
+// Redeemed returns the children with that source path of the login that Find returns, newest first.
+func (v Tickets) Redeemed(purpose string, key token.Hash, path string, now token.Instant) []token.Hash {
+	if !seesRoot(v.in) {
+		return nil
+	}
+	return ticket.Redeemed(v.m, purpose, key, path, now)
+}

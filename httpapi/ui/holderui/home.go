@@ -18,6 +18,9 @@ import (
 // tokensPerPage is small, because each row takes calls for its usage.
 const tokensPerPage = "25"
 
+// withoutExchanged keeps the children of a consent from pushing it off the first page. Its row links to them.
+const withoutExchanged = `path not matches "^sys/grove/oauth2/exchange/"`
+
 // home is the dot of home.html.
 type home struct {
 	Self          wire.TokenData
@@ -99,6 +102,9 @@ func readTokenTable(c *page.Context, search, below string) (*tokenTable, error) 
 		Next     string
 	}
 	query := searchQuery(search, "below", below, "limit", tokensPerPage, "after", c.Query("after"))
+	if search == "" && below == "" {
+		query.Set("filter", withoutExchanged)
+	}
 	if err := c.Read(page.Path(ownTokensPath), query, &list); page.Status(err) == http.StatusNotFound {
 		return nil, page.Errorf(http.StatusNotFound, "None of your live tokens has this accessor.")
 	} else if err != nil {

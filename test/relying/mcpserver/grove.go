@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -24,14 +26,16 @@ type grove struct {
 }
 
 // verify introspects a token. It caches nothing, so a consent that has ended fails the next request.
-func (g *grove) verify(ctx context.Context, token string, _ *http.Request) (*auth.TokenInfo, error) {
+func (g *grove) verify(ctx context.Context, token string, r *http.Request) (*auth.TokenInfo, error) {
 	var claims struct {
 		Active     bool
 		Sub, Scope string
 		Aud        []string
 		Exp        int64
 	}
-	if err := g.post(ctx, "introspect", url.Values{"token": {token}}, &claims); err != nil {
+	// A login may be bound to addresses. Behind a proxy, take the agent's address from the proxy's header.
+	agent, _, _ := net.SplitHostPort(r.RemoteAddr)
+	if err := g.post(ctx, "introspect", url.Values{"token": {token}, "client_address": {agent}}, &claims); err != nil {
 		return nil, err
 	}
 	// MCP forbids a server to accept a token that was not issued for it.
@@ -56,6 +60,16 @@ func (g *grove) exchange(ctx context.Context, consent string) (string, error) {
 		"subject_token_type": {"urn:ietf:params:oauth:token-type:access_token"},
 	}, &answer)
 	return answer.AccessToken, err
+}
+
+// revoke ends a child with its leases, also if the agent has hung up. It would otherwise count against the
+// person's quota for an hour.
+func (g *grove) revoke(ctx context.Context, child string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	if err := g.post(ctx, "revoke", url.Values{"token": {child}}, new(struct{})); err != nil {
+		log.Print(err)
+	}
 }
 
 // post sends a form to an OAuth2 endpoint, with the credentials of the AppRole.

@@ -69,6 +69,7 @@ func (g *grove) readSecret(ctx context.Context, call *mcp.CallToolRequest, in se
 	if err != nil {
 		return nil, nil, err
 	}
+	defer g.revoke(ctx, token)
 	var answer struct{ Data secretOutput }
 	if err := g.read(ctx, token, "secret/data/"+url.PathEscape(in.Path), &answer); err != nil {
 		return nil, nil, err

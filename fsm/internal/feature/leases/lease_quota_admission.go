@@ -33,6 +33,7 @@ const (
 	limitOfEntity   limitKind = 1
 	limitOfHolders  limitKind = 2
 	limitOfWrapping limitKind = 3
+	limitOfConsent  limitKind = 4
 )
 
 func (e *QuotaExcess) refusal() *refusal.Refusal {
@@ -43,6 +44,8 @@ func (e *QuotaExcess) refusal() *refusal.Refusal {
 		return refusal.New(refusal.LeaseQuotaReserved, e.Path, e.Quota, e.Limit)
 	case limitOfWrapping:
 		return refusal.New(refusal.WrappingShareExceeded, e.Path, e.Quota, e.Limit)
+	case limitOfConsent:
+		return refusal.New(refusal.ConsentShareExceeded, e.Path, e.Quota)
 	}
 	return refusal.New(refusal.LeaseQuotaExceeded, e.Path, e.Quota, e.Limit)
 }
@@ -93,6 +96,15 @@ func (qs *LeaseQuotas) excessOf(c *leasecount.Counter, s leasecount.Subject, nee
 		return &QuotaExcess{Quota: q.Name, Limit: q.MaxWrappedByTree(), Path: s.Path, cause: limitOfWrapping}
 	case c.Key.PerEntity && q.MaxPerEntity > 0 && qs.countOfEntity(c, s.Entity) > q.MaxPerEntity-needed:
 		return &QuotaExcess{Quota: q.Name, Limit: q.MaxPerEntity, Path: s.Path, Entity: s.Entity, cause: limitOfEntity}
+	case !s.ByConsent:
+		return nil
+	}
+	limit, count := q.MaxForHolders(), c.Total()
+	if c.Key.PerEntity {
+		limit, count = q.MaxPerEntity, qs.countOfEntity(c, s.Entity)
+	}
+	if limit > 0 && count > limit-needed-s.Spares(limit) {
+		return &QuotaExcess{Quota: q.Name, Limit: limit, Path: s.Path, cause: limitOfConsent}
 	}
 	return nil
 }
@@ -137,7 +149,29 @@ func (qs *LeaseQuotas) hasRoomFor(holder forest.Ref, s leasecount.Subject) bool 
 func (qs *LeaseQuotas) madeBy(holder forest.Ref, s leasecount.Subject) leasecount.Subject {
 	s.ByHolder = qs.meta.Supports(core.CreatorVersion) && holder != 0 &&
 		!quotacount.IsPlainRoot(qs.tokens.Forest.Token(holder))
+	if s.ByHolder {
+		t := qs.tokens.Forest.Token(holder)
+		if s.ByConsent = t.AccessKind() != ""; s.ByConsent {
+			s.Siblings = countChildren(t)
+		}
+	}
 	return s
+}
+
+// maxSiblings bounds the work of one exchange. A consent with that many children leaves as many places.
+const maxSiblings = 4096
+
+// countChildren returns the number of children of t that are not revoked, and at most maxSiblings.
+func countChildren(t forest.Token) (n int) {
+	for child := range t.Children {
+		if n == maxSiblings {
+			break
+		}
+		if !child.RevokedWithin(0) {
+			n++
+		}
+	}
+	return n
 }
 
 // admit returns a refusal and false if a quota has no room for s.

@@ -184,3 +184,35 @@ func (c *RedeemTicket) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 	}
 	return r
 }
+
+// maxVisitedChildren bounds the time for which Redeemed holds the lock of the state.
+const maxVisitedChildren = 4096
+
+// Redeemed returns the tokens with that source path among the newest children of the login of a ticket
+// that Find would find, newest first.
+func Redeemed(m *core.Machine, purpose string, key token.Hash, path string, now token.Instant) (found []token.Hash) {
+	t, ok := findRedeemable(m, purpose, key, now)
+	if !ok {
+		return nil
+	}
+	var children []forest.Token
+	left := maxVisitedChildren
+	for child := range m.Tokens.Forest.Token(t.login).Children {
+		if child.Path() == path && !child.RevokedWithin(0) {
+			children = append(children, child)
+		}
+		if left--; left == 0 {
+			break
+		}
+	}
+	slices.SortFunc(children, func(a, b forest.Token) int { // a restore may link them in another order
+		if a.InsertedBefore(b) {
+			return 1
+		}
+		return -1
+	})
+	for _, child := range children {
+		found = append(found, child.Hash())
+	}
+	return found
+}
