@@ -247,12 +247,14 @@ func (m *model) refusal(k *key, a access) reason {
 		return ownerDisabled
 	case m.locked(t):
 		return isLocked
-	case t.bound && a.outside:
+	case t.bound && a.outside && !a.atUserInfo:
 		return wrongAddress
 	case t.hasBinding && m.byThief:
 		return lacksKey
 	case t.isConfinedFrom(a):
 		return isConfined
+	case t.isDetached():
+		return isWithdrawn
 	case m.withdrawn && (t.kind == consent || t.kind == exchanged):
 		return isWithdrawn
 	case a.atShop && !includes(t.audience, shopAudience):

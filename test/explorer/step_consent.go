@@ -43,6 +43,9 @@ func (t *token) isConfinedFrom(a access) bool {
 	return a.atUserInfo != (t.kind == signIn) || (t.kind == consent && !a.atShop)
 }
 
+// isDetached reports whether t is an access token that has lost its login.
+func (t *token) isDetached() bool { return t.kind != "" && (t.parent == nil || t.parent.isDetached()) }
+
 func setUpProvider(s *apitest.Server) {
 	for _, name := range []string{shopRole, billingRole} {
 		write(s, "auth/approle/role/"+name, object{"role_id": name})

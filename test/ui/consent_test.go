@@ -198,3 +198,27 @@ const recordForwarding = `navigation.addEventListener("navigate", (event) => {
 	event.preventDefault();
 	window.forwardedTo = event.destination.url;
 })`
+
+func TestHomeDoesNotBuryAConsentUnderItsChildren(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	app, login := s.offerNotes("assistant")
+	amy := s.signIn(login)
+	page := amy.get(app.address())
+	allow := url.Values{"decision": {"allow"}}
+	for _, m := range hiddenField.FindAllStringSubmatch(page.Body, -1) {
+		allow.Set(m[1], strings.ReplaceAll(m[2], "&#43;", "+"))
+	}
+	consent, _ := app.redeem(app.readAnswer(amy.post(page.Path, allow).want(200).forwardsTo()))
+	exchange := url.Values{
+		"grant_type": {"urn:ietf:params:oauth:grant-type:token-exchange"}, "subject_token": {consent},
+		"subject_token_type": {"urn:ietf:params:oauth:token-type:access_token"}, "client_id": {"notes"},
+		"client_secret": {s.api("POST", "auth/approle/role/notes/secret-id", nil).Text("data", "secret_id")},
+	}
+	for range 30 {
+		s.visit().send("POST", "/v1/sys/grove/oauth2/token", exchange.Encode()).want(200)
+	}
+	amy.get("/ui/home").want(200, "assistant acts for you at notes", "30 children")
+	accessor := s.api("POST", "auth/token/lookup", obj{"token": consent}).Text("data", "accessor")
+	amy.get("/ui/home?below="+accessor).want(200, "notes calls Grove for assistant")
+}

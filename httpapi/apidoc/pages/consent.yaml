@@ -19,8 +19,8 @@ routes:
       policies: (required) The policies that are offered as scopes. A person can grant only those that she
         holds. `root` is refused.
       approle: The name of the server's role at the `approle_mount` of `sys/grove/oauth2/config`. That role
-        needs no policy to introspect the consents to this resource, and it alone can exchange them for tokens
-        that call Grove.
+        needs no policy to introspect and revoke the consents to this resource and their children, and it alone
+        can exchange a consent for a child that calls Grove.
       ttl: (default 8h) The longest life of a consent. A consent also ends with the login.
     status: 204
     errors:
@@ -41,12 +41,14 @@ routes:
 
   - route: POST identity/oidc/provider/{name}/register
     summary: Finds the client of a program that insists on dynamic registration (RFC 7591).
-    description: It stores nothing. The result is the first public client, by name, that has all the redirect
+    description: It stores nothing. The result is the public client that has all the redirect
       URIs, that a resource lists and that the provider allows. Other parameters are ignored.
     parameters:
       name: (example default) The name of the provider.
       redirect_uris: (required) The redirect URIs of the program, at most 64. The port of a loopback address
         may differ from the registered one.
+      client_name: The name of the program. It decides between several such clients. Letter case does not count,
+        and a space stands for a dash.
     status: 201
     plain:
       client_id: (string) The ID of the client.
@@ -56,10 +58,10 @@ routes:
       grant_types: (list of string) It has only `authorization_code`.
       response_types: (list of string) It has only `code`.
     errors:
-      400: With `invalid_redirect_uri`, no such client is registered.
+      400: With `invalid_redirect_uri`, no such client is registered. With `invalid_client_metadata`, there
+        are several, and none has the `client_name`.
     example: {redirect_uris: ["http://127.0.0.1:33418/callback"]}
 
   - route: DELETE sys/grove/oauth2/resources/{name}
     summary: Deletes a resource.
-    description: Its consents are refused from then on, unless a resource of the same name offers them again.
-      Revoke the prefix `sys/grove/oauth2/consent/NAME` to end them for good.
+    description: Its consents are refused from then on, even if a resource of the same name is created again.

@@ -225,7 +225,7 @@ routes:
     summary: Redeems a code for an ID token and an access token.
     description: The access token is a child of the person's login, and opens only `userinfo`. That of a
       consent works only at its resource. A request that does not match its code spends the code too, unless
-      the client fails to authenticate.
+      the client fails to authenticate. A login keeps the access tokens of its ten newest sign-ins at a client.
     access: credentials
     body: form
     parameters:
@@ -261,7 +261,8 @@ routes:
       "*": (any) The claims of the token's scopes.
     errors:
       401: The access token is missing, unknown or expired, or its login has ended or is locked.
-      403: The client is deleted, the provider no longer allows it, or no assignment names the person.
+      403: The client is deleted, the provider no longer allows it, no assignment names the person, or the token
+        is detached from its login.
     headers: {Authorization: Bearer <access token>}
 
   - route: POST identity/oidc/provider/{name}/userinfo

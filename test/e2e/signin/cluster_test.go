@@ -24,6 +24,8 @@ const (
 	verifier = "the-verifier-of-every-code-in-these-tests-0123456789"
 	// The public client "agent" returns to any port of this URI.
 	agentID, agentRedirect = "id-of-agent", "http://127.0.0.1/callback"
+	// Only this URI of the client gets the code of a sign-in.
+	webRedirect = "https://agent.example/callback"
 	// The credentials of the AppRole of the resource "notes".
 	roleID, secretID = "id-of-notes", "secret-of-notes"
 )
@@ -50,7 +52,8 @@ func start(t *testing.T, resource string) cluster {
 	c.Write("auth/approle/role/notes", fields{"role_id": roleID})
 	c.Write("auth/approle/role/notes/custom-secret-id", fields{"secret_id": secretID})
 	c.Write("identity/oidc/client/agent", fields{
-		"client_id": agentID, "client_type": "public", "redirect_uris": agentRedirect, "assignments": "allow_all",
+		"client_id": agentID, "client_type": "public", "assignments": "allow_all",
+		"redirect_uris": []string{agentRedirect, webRedirect},
 	})
 	c.Write(oauthPath+"resources/notes", fields{"uri": resource, "clients": "agent", "policies": "notes,payroll", "approle": "notes"})
 	return c
@@ -84,7 +87,7 @@ func (c cluster) authorize(nd *grovetest.Node, by login, resource string) code {
 	c.T.Helper()
 	challenge := sha256.Sum256([]byte(verifier))
 	body := fields{
-		"client_id": agentID, "redirect_uri": agentRedirect, "response_type": "code", "scope": "openid",
+		"client_id": agentID, "redirect_uri": webRedirect, "response_type": "code", "scope": "openid",
 		"code_challenge": base64.RawURLEncoding.EncodeToString(challenge[:]), "code_challenge_method": "S256",
 	}
 	if resource != "" {
@@ -102,7 +105,7 @@ func (c cluster) authorize(nd *grovetest.Node, by login, resource string) code {
 func (k code) redeem(nd *grovetest.Node) grovetest.Response {
 	body := fields{
 		"grant_type": "authorization_code", "code": k.value, "code_verifier": verifier,
-		"client_id": agentID, "redirect_uri": agentRedirect,
+		"client_id": agentID, "redirect_uri": webRedirect,
 	}
 	if k.resource != "" {
 		body["resource"] = k.resource

@@ -39,9 +39,15 @@ func wonTokens(k code, responses []grovetest.Response) (tokens []accessToken) {
 func TestCodeWorksOnceIn200Races(t *testing.T) {
 	t.Parallel()
 	const races = 200
+	const perLogin = 10 // a login keeps only its newest sign-ins, which would hide a second token
 	c := start(t, anyResource)
-	amy, wins := c.logIn("amy"), map[string]int{}
+	var logins []login
+	wins := map[string]int{}
 	for i := range races {
+		if i%perLogin == 0 {
+			logins = append(logins, c.logIn("amy"))
+		}
+		amy := logins[i/perLogin]
 		k := c.authorize(c.Nodes[i%3], amy, c.kinds()[i%2])
 		responses := c.race(k)
 		losers := slices.DeleteFunc(slices.Clone(responses), func(r grovetest.Response) bool { return !isRefusedCode(r) })
@@ -51,8 +57,10 @@ func TestCodeWorksOnceIn200Races(t *testing.T) {
 		winner := slices.IndexFunc(responses, func(r grovetest.Response) bool { return r.Status == http.StatusOK })
 		wins[c.Nodes[winner%3].Name]++
 	}
-	if got := c.countAccessTokens(amy); got != races {
-		t.Errorf("the login has %d access tokens, want %d", got, races)
+	for i, amy := range logins {
+		if got := c.countAccessTokens(amy); got != perLogin {
+			t.Errorf("login %d has %d access tokens, want %d", i, got, perLogin)
+		}
 	}
 	t.Logf("the races were won at these nodes: %v", wins)
 }
