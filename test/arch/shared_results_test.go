@@ -58,7 +58,7 @@ var sharedResults = map[string]sharedResult{
 var builtResults = []string{
 	"FrozenScope.CeilingTokens", "FrozenScope.Descendants", "FrozenScope.TokenCounts", "FrozenScope.TokensWithLogin",
 	"FrozenScope.TokensWithoutProof",
-	"Offers.Get", "Tickets.Find", "Tickets.Redeemed", "Tickets.Request", "Tickets.Requests",
+	"Offers.Get", "Tickets.Find", "Tickets.Request", "Tickets.Requests",
 	"Identities.Entity", "Identities.EntityByAlias", "Identities.EntityByAliasID", "Identities.EntityByName",
 	"Identities.Find", "Identities.OfToken", "Identities.Preview",
 	"Rates.Config",
