@@ -50,6 +50,8 @@ type auditTrail struct {
 	mask  tokenMask
 	route *request.Route    // nil until it is known
 	check *gatewayapi.Check // nil unless the request is an authorization check
+	// hasFixedRoute is true if the route belongs to no mount. The request may still call one, as a renewal does.
+	hasFixedRoute bool
 }
 
 // enableDeclaredDevices ensures that the devices of the node's configuration record this request.

@@ -15,7 +15,8 @@ import (
 // request of a stranger names nothing.
 func (t *auditTrail) subjects(err error) (all []audit.Subject) {
 	rq := t.rq
-	if t.route == nil || rq.Mount != nil || (err != nil && !rq.HasToken()) {
+	ofEngine := rq.Mount != nil && !t.hasFixedRoute
+	if t.route == nil || ofEngine || (err != nil && !rq.HasToken()) {
 		return nil
 	}
 	var texts []string

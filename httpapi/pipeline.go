@@ -62,6 +62,7 @@ func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *reques
 	p.rq.Runner = p
 	p.router, p.route = ro, rt
 	p.audit.rq, p.audit.route = p.rq, rt
+	p.audit.hasFixedRoute = rt != nil
 	p.audit.store, p.audit.unaudited = ro.store, &ro.unaudited
 	p.proposedBefore = ro.proposedIndex()
 	return p

@@ -88,6 +88,7 @@ func TestTokenThatARequestNamesIsNeverUnused(t *testing.T) {
 	key("never")
 	requests := []string{
 		"token lookup " + amy,
+		"token renew " + amy,
 		"token lookup " + key("lookup"),
 		"token lookup " + s.as(key("parent"), "token create -field=token -type=batch"),
 		"token renew " + key("renew"),
