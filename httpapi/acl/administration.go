@@ -22,11 +22,11 @@ var harmlessRoutes = []string{
 	"sys/quotas/", "sys/renew", "sys/revoke", "sys/tools/", "sys/wrapping/",
 
 	"sys/grove/access/approve/", "sys/grove/access/request", "sys/grove/authorize", "sys/grove/budgets/",
-	"sys/grove/customers/", "sys/grove/descendants", "sys/grove/explain", "sys/grove/key-import/",
-	"sys/grove/keys/report-leak", "sys/grove/keys/revoke-previous", "sys/grove/keys/rotate-self", "sys/grove/kv/",
-	"sys/grove/oauth2/introspect", "sys/grove/oauth2/revoke", "sys/grove/oauth2/token", "sys/grove/own/",
-	"sys/grove/plans/", "sys/grove/policy-check", "sys/grove/requests", "sys/grove/token-preview",
-	"sys/grove/tokens/revoke", "sys/grove/why",
+	"sys/grove/certificates/revoke", "sys/grove/customers/", "sys/grove/descendants", "sys/grove/explain",
+	"sys/grove/key-import/", "sys/grove/keys/report-leak", "sys/grove/keys/revoke-previous",
+	"sys/grove/keys/rotate-self", "sys/grove/kv/", "sys/grove/oauth2/introspect", "sys/grove/oauth2/revoke",
+	"sys/grove/oauth2/token", "sys/grove/own/", "sys/grove/plans/", "sys/grove/policy-check", "sys/grove/requests",
+	"sys/grove/token-preview", "sys/grove/tokens/revoke", "sys/grove/why",
 }
 
 // harmlessLoginRoutes is harmlessRoutes for the paths below a login method.

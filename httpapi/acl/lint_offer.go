@@ -82,6 +82,8 @@ func (l *linter) addRisks(found []string, s OfferScope) (more bool) {
 			found[i] = amountsToRoot + ", because " + reason
 		} else if result := l.lastingResult(r, mounts, s.Prefix); result != "" {
 			found[i] = cmp.Or(found[i], "outlasts the token, because "+result)
+		} else if l.readsCredentials(r, s.Prefix) {
+			found[i] = cmp.Or(found[i], "outlasts the token, because "+readSecrets)
 		}
 	}
 	return more
@@ -125,6 +127,18 @@ func (l *linter) lastingResult(r *lintedRule, mounts []Mount, prefix string) str
 		}
 	}
 	return ""
+}
+
+// readsCredentials reports whether r reads identities or a login method. Their settings include credentials,
+// such as the secrets of clients and the IDs of roles.
+func (l *linter) readsCredentials(r *lintedRule, prefix string) bool {
+	if r.Capabilities&policy.Read == 0 || strings.HasPrefix(r.Path, prefix+tokenStore) {
+		return false
+	}
+	return slices.ContainsFunc([]string{"auth/*", "identity/*"}, func(pattern string) bool {
+		common, overlaps := r.intersect(parseShape(prefix + pattern))
+		return overlaps && l.decidingRule(common.example()).grants()
+	})
 }
 
 // mayLast reports whether r has one of some capabilities that a route takes, unless the route is among the
