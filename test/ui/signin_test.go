@@ -203,6 +203,14 @@ func TestSignInWithOIDC(t *testing.T) {
 	u.post(callback, url.Values{"state": foreign.Query()["state"], "id_token": {"x"}}).want(400, "not accepted")
 
 	b = s.browse("")
+	b.open("/ui/sign-in?next=" + url.QueryEscape("/ui/authorize/default?state="+strings.Repeat("s", 3000)))
+	b.click("main button")
+	b.fill("#username", oidctest.Username)
+	b.fill("#password", oidctest.Password)
+	b.click("button[type=submit]")
+	b.waitText("Open it again")
+
+	b = s.browse("")
 	devTools(b, page.AddScriptToEvaluateOnNewDocument, obj{"source": cancelForwarding})
 	b.open("/")
 	b.click("main button")

@@ -13,7 +13,7 @@ import (
 const lookupSelf = "auth/token/lookup-self"
 
 // Session is the content of the session cookie. The user can change it, so only Token has
-// authority; the other fields serve the display.
+// authority; the other fields serve the display and Sign out.
 type Session struct {
 	Token    string    `json:"id"`
 	Accessor string    `json:"accessor"`
@@ -21,6 +21,10 @@ type Session struct {
 	Expires  time.Time `json:"expire_time,omitzero"`
 	// Issued is set if the sign-in has created the token. Signing out then revokes it.
 	Issued bool `json:"issued,omitempty"`
+	// Authorizes is set if the token may be a login that gives access to applications. Signing out ends that access.
+	Authorizes bool `json:"authorizes,omitempty"`
+	// Entity tells whether a later sign-in is by the same person.
+	Entity string `json:"entity_id,omitempty"`
 	// Metered is set if the token has a budget. Pages then send no requests in the background.
 	Metered bool `json:"metered,omitempty"`
 	// Home is the namespace of the token, and Namespace is the one that the user has picked.
@@ -47,7 +51,7 @@ func (s Session) endedBy(err error) error {
 		return &sessionEnded{"This key has a typing error. Copy it again."}
 	case strings.HasPrefix(err.Error(), "permission denied: the token is bound to a client certificate"):
 		return &sessionEnded{"This token is bound to a client certificate, which your browser has not presented."}
-	case err.Error() != "permission denied: invalid token":
+	case err.Error() != invalidToken:
 		return nil
 	case s.Name == "":
 		return &sessionEnded{"This token is not valid. It may have expired or been revoked."}
@@ -57,7 +61,7 @@ func (s Session) endedBy(err error) error {
 	return &sessionEnded{"Your token was revoked, or it ended with its parent. Sign in again."}
 }
 
-// StartSession verifies a token and stores it in the session cookie.
+// StartSession verifies a token and stores it in the session cookie. It signs another person out.
 func (c *Context) StartSession(token string, issued bool) error {
 	if c.Node.Standby() {
 		return c.startStandbySession(token)
@@ -66,6 +70,7 @@ func (c *Context) StartSession(token string, issued bool) error {
 		Session
 		Uses   int       `json:"num_uses"`
 		Budget *struct{} `json:"budget"`
+		Orphan bool      `json:"orphan"`
 	}
 	user := *c
 	user.Session = Session{Token: token}
@@ -87,7 +92,9 @@ func (c *Context) StartSession(token string, issued bool) error {
 	if strings.HasPrefix(c.Namespace, self.Home) {
 		self.Namespace = c.Namespace
 	}
-	return c.Cookies.Set(sessionCookie, self.Session, 0)
+	isLogin := self.Orphan && self.Entity != "" && self.Accessor != ""
+	self.Authorizes = isLogin && self.Home == ""
+	return c.replaceSession(self.Session)
 }
 
 // startStandbySession accepts only a root token. A standby refuses lookups, so the token must read a
@@ -102,7 +109,7 @@ func (c *Context) startStandbySession(token string) error {
 	} else if err != nil {
 		return err
 	}
-	return c.Cookies.Set(sessionCookie, Session{Token: token, Name: "root"}, 0)
+	return c.replaceSession(Session{Token: token, Name: "root"})
 }
 
 // HasLiveSession reports whether the browser of a public route is signed in with a token that works now.
@@ -118,8 +125,11 @@ func (c *Context) HasLiveSession() (bool, error) {
 	return err == nil, limitError(err)
 }
 
-// EndSession removes the session cookie.
-func (c *Context) EndSession() { c.Cookies.Delete(sessionCookie) }
+// EndSession removes the cookies of the session.
+func (c *Context) EndSession() {
+	c.Cookies.Delete(sessionCookie)
+	c.Cookies.Delete(earlierCookie)
+}
 
 // checkSession returns an error if the token could not start a session now.
 func (c *Context) checkSession() error {

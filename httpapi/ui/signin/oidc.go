@@ -61,8 +61,11 @@ func beginOIDC(c *page.Context, f *form) error {
 			"The role must have the type oidc, and %s among its allowed_redirect_uris.", callback)
 	}
 	a.StateHash = sha256.Sum256([]byte(provider.Query().Get("state")))
-	if err := c.Cookies.Set(attemptCookie, a, attemptLifetime); err != nil {
-		return err
+	if c.Cookies.Set(attemptCookie, a, attemptLifetime) != nil {
+		a.Next = "" // an application's state can exceed a cookie, and its request works once the user is signed in
+		if err := c.Cookies.Set(attemptCookie, a, attemptLifetime); err != nil {
+			return err
+		}
 	}
 	return c.Render(page.View{Template: "provider", Title: "Opening your provider", Forward: begun.URL, Data: provider})
 }

@@ -36,7 +36,7 @@ func Family() page.Family {
 type form struct {
 	Methods   []method
 	Method    method            // the selected one
-	Next      string            // the page after sign-in
+	Next      string            // the page after sign-in, or "" if its address is lost
 	Values    map[string]string // of the fields that are not secret
 	Standby   bool              // as in page.Node
 	Namespace string            // as in page.Context
@@ -148,22 +148,27 @@ func startSession(c *page.Context, f *form, token string) error {
 	if err := c.Cookies.Set(methodCookie, f.Method.Mount, methodCookieLifetime); err != nil {
 		return err
 	}
+	if f.Next == "" {
+		return c.RedirectWithFlash(page.HolderHome,
+			"You are signed in. The address that led you here was too long to keep. Open it again.")
+	}
 	return c.Redirect(f.Next)
 }
 
-// signOut revokes a token that only this session knows. A token that the user has entered may be in
-// use elsewhere, so it stays valid.
 func signOut(c *page.Context) error {
-	c.EndSession()
 	form := page.SignIn
 	if c.Session.Home != "" {
 		form = page.URL(form, "namespace", c.Session.Home)
 	}
-	if !c.Session.Issued || !c.Node.Serving() {
-		return c.RedirectWithFlash(form, "You are signed out. Your token was not revoked.")
-	} else if c.Write(page.Path("auth/token/revoke-self"), nil, nil) != nil {
-		return c.RedirectWithFlash(form,
-			"You are signed out. The revocation of your token has failed, perhaps because the token had ended already.")
+	issued, err := c.SignOut()
+	switch {
+	case err != nil:
+		return c.RedirectWithFlash(form, "You are signed out, but some access may remain.", err.Error())
+	case c.Session.Issued:
+		return c.RedirectWithFlash(form, "You are signed out, and the token of this session is revoked.")
+	case issued:
+		return c.RedirectWithFlash(form, "You are signed out, and the earlier logins of this session are revoked. "+
+			"The token that you entered ends only if it descends from one of them.")
 	}
-	return c.RedirectWithFlash(form, "You are signed out, and the token of this session is revoked.")
+	return c.RedirectWithFlash(form, "You are signed out. Your token was not revoked.")
 }
