@@ -24,7 +24,7 @@ func checkRedirectURI(uri string) error {
 		want = "a URI without a fragment"
 	case slices.Contains(contentSchemes, u.Scheme):
 		want = "https, or the scheme of a native application"
-	case u.Scheme == "http" && !isLoopback(u):
+	case IsUnencrypted(u):
 		want = "https, because only a loopback address may use http"
 	case u.Scheme == "https" && u.Hostname() == "":
 		want = "a URI with a host"
@@ -58,6 +58,9 @@ func withoutLoopbackPort(uri string) string {
 	}
 	return strings.TrimSuffix(origin, ":"+u.Port()) + rest
 }
+
+// IsUnencrypted reports whether requests to u cross a network without TLS.
+func IsUnencrypted(u *url.URL) bool { return u.Scheme == "http" && !isLoopback(u) }
 
 func isLoopback(u *url.URL) bool {
 	address, err := netip.ParseAddr(u.Hostname())

@@ -30,7 +30,7 @@ func (s *Scope) Validate() error {
 				"so use the parameters that start with identity. or time.", name)
 		}
 	}
-	return s.asRole().validateTemplate(slices.Concat(reservedClaims, []string{NoLoginClaim, "cnf", "act"}))
+	return s.asRole().validateTemplate(slices.Concat(reservedClaims, []string{NoLoginClaim, "cnf", "act", "azp", "nbf"}))
 }
 
 // LoadScopes returns the named scopes. It returns a description of the first claim that two of them set,
@@ -60,7 +60,8 @@ func LoadScopes(settings setting.Table, names []string) (scopes []*Scope, confli
 	return scopes, conflict, nil
 }
 
-// ScopeClaims returns the claims that the named scopes make about e.
+// ScopeClaims returns the claims that the named scopes make about e. It leaves out empty texts (OpenID
+// Connect Core, 5.3.2), or an application would take all people without an email address for one.
 func ScopeClaims(settings setting.Table, names []string, e Entity, now time.Time) (map[string]any, error) {
 	scopes, conflict, err := LoadScopes(settings, names)
 	if err != nil {
@@ -76,7 +77,9 @@ func ScopeClaims(settings setting.Table, names []string, e Entity, now time.Time
 			return nil, err
 		}
 		for name, value := range rendered { // order: a copy
-			claims[name] = value
+			if string(value) != `""` {
+				claims[name] = value
+			}
 		}
 	}
 	return claims, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -69,10 +70,11 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 	engine.Set(rq.Fields, "issuer", &c.Issuer)
 	engine.Set(rq.Fields, "subject", &c.Subject)
 	if rq.Fields.Text("issuer") != "" {
-		if err := checkIssuer(c.Issuer); err != nil {
+		if err := checkIssuer(rq, c.Issuer); err != nil {
 			return nil, err
 		}
-		rq.Warn("verifiers must expect the issuer %s", c.Issuer+issuerPath)
+		rq.Warn("verifiers must expect the issuer %s in identity tokens; for a sign-in, give applications the issuer "+
+			"of their provider, by default %s", c.Issuer+issuerPath, c.Issuer+providerURLPath+idtoken.DefaultProvider)
 	}
 	switch {
 	case c.Subject == accessorSubject:
@@ -85,13 +87,16 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 	return nil, save(rq, settings, issuerSetting, c)
 }
 
-// checkIssuer refuses an address that has more than a scheme, a host and a port.
-func checkIssuer(address string) error {
+// checkIssuer refuses an address that has more than a scheme, a host and a port, and warns of one without TLS.
+func checkIssuer(rq *request.Context, address string) error {
 	u, err := url.Parse(address)
 	if err != nil || len(address) > maxIssuer || u.Hostname() == "" ||
 		(address != "https://"+u.Host && address != "http://"+u.Host) {
 		return apierror.BadRequest("invalid issuer, which must include only a scheme, host, " +
 			"and optional port (e.g. https://example.com:8200)")
+	}
+	if idtoken.IsUnencrypted(u) {
+		rq.Warn("the issuer uses http, so passwords, codes and tokens cross the network unencrypted: use https")
 	}
 	return nil
 }

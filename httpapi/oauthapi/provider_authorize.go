@@ -203,16 +203,31 @@ func (z *authorization) checkPerson() (err error) {
 	return cmp.Or(err, checkAssignment(rq, z.client, rq.Node.PersonOf(&rq.Caller), http.StatusBadRequest, "access_denied"))
 }
 
+// checkPrompts refuses the values of the parameter prompt that the request cannot apply.
+func (z *authorization) checkPrompts(prompts []string) error {
+	for _, prompt := range prompts {
+		switch {
+		case !slices.Contains([]string{"none", "login", "select_account", "consent"}, prompt):
+			return badRequest("invalid_request", "prompt must be none, or have login, select_account or consent")
+		case prompt == "none" && len(prompts) > 1:
+			return badRequest("invalid_request", "prompt cannot have none together with another value")
+		case prompt == "consent" && z.rq.Fields.Text("resource") == "":
+			return badRequest("consent_required", "a sign-in has no consent page: leave out prompt=consent")
+		}
+	}
+	return nil
+}
+
 // checkLoginAge refuses a login that is older than max_age or prompt allow. It reports whether they limit the age.
 func (z *authorization) checkLoginAge() (limited bool, err error) {
 	rq := z.rq
 	prompts := strings.Fields(rq.Fields.Text("prompt"))
 	silent := slices.Contains(prompts, "none")
-	if silent && len(prompts) > 1 {
-		return false, badRequest("invalid_request", "prompt cannot have none together with another value")
+	if err := z.checkPrompts(prompts); err != nil {
+		return false, err
 	}
 	var limits []time.Duration
-	if slices.Contains(prompts, "login") {
+	if slices.Contains(prompts, "login") || slices.Contains(prompts, "select_account") { // a login chooses the account
 		limits = append(limits, freshLogin)
 	}
 	if text := rq.Fields.Text("max_age"); text != "" {

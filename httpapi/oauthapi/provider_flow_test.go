@@ -112,6 +112,8 @@ func TestAuthorizationErrors(t *testing.T) {
 		{obj{"max_age": "0"}, "invalid_request", true},
 		{obj{"max_age": "soon"}, "invalid_request", true},
 		{obj{"prompt": "none login"}, "invalid_request", true},
+		{obj{"prompt": "create"}, "invalid_request", true},
+		{obj{"prompt": "login consent"}, "consent_required", true},
 		{obj{"code_challenge": challenge[1:]}, "invalid_request", true},
 		{obj{"code_challenge": challenge + challenge + challenge}, "invalid_request", true},
 		{obj{"code_challenge": challenge, "code_challenge_method": "s256"}, "invalid_request", true},
@@ -151,6 +153,19 @@ func TestAgeOfTheLogin(t *testing.T) {
 	s.Redeem(s.Code(obj{"prompt": "login"})).IDClaims().Is("auth_time", loggedIn)
 	s.Clock = s.Clock.Add(31 * time.Second)
 	s.Authorize(obj{"prompt": "login", "max_age": 3600}).OAuthError(400, "max_age_violation")
+	s.Authorize(obj{"prompt": "select_account"}).OAuthError(400, "max_age_violation")
+}
+
+func TestEmptyClaimsAreLeftOut(t *testing.T) {
+	t.Parallel()
+	s := newSignIn(t)
+	s.Post(rootID, "identity/oidc/scope/profile", obj{
+		"template": `{"email": {{identity.entity.metadata.email}}, "id": {{identity.entity.id}}}`,
+	}).Want(204)
+	s.Post(rootID, defaultProvider, obj{"scopes_supported": "profile"}).Want(204)
+	tokens := s.Redeem(s.Code(obj{"scope": "openid profile"}))
+	tokens.IDClaims().Is("id", s.Entity).Is("email", nil)
+	s.UserInfo(tokens.Text("access_token")).Is("id", s.Entity).Is("email", nil)
 }
 
 func TestCodeLivesOneMinute(t *testing.T) {

@@ -130,7 +130,7 @@ func writeProvider(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if rq.Fields.Text("issuer") != "" {
-		if err := checkIssuer(p.Issuer); err != nil {
+		if err := checkIssuer(rq, p.Issuer); err != nil {
 			return nil, err
 		}
 		rq.Warn("applications must expect the issuer %s", p.Issuer+providerURLPath+name)

@@ -38,6 +38,8 @@ func TestRefusedProviderSettings(t *testing.T) {
 		{"scope/openid", nil, "reserved"},
 		{"scope/new", obj{"template": `{"SUB": 1}`}, "not allowed"},
 		{"scope/new", obj{"template": `{"grove_no_login": false}`}, "not allowed"},
+		{"scope/new", obj{"template": `{"azp": "other"}`}, "not allowed"},
+		{"scope/new", obj{"template": `{"nbf": 0}`}, "not allowed"},
 		{"scope/new", obj{"template": `{"a": "{{identity.entity.name}}"}`}, "unquoted"},
 		{"scope/new", obj{"template": `{"a": {{identity.unknown}}}`}, "unknown template parameter"},
 		{"scope/new", obj{"template": `{"a": {{ token.meta }}}`}, "describes a person"},
@@ -112,6 +114,14 @@ func TestLongestNamesCanSignIn(t *testing.T) {
 func TestProviderNeedsTheClusterVersion(t *testing.T) {
 	t.Parallel()
 	apitest.NewServer(t).Post(rootID, wikiClient, nil).Refused(400, "cluster version 10")
+}
+
+func TestNewIssuerNamesThatOfSignIns(t *testing.T) {
+	t.Parallel()
+	a := newSignIn(t).Post(rootID, "identity/oidc/config", obj{"issuer": "https://grove.example"}).Want(200)
+	if !strings.Contains(a.Raw, defaultIssuer) {
+		t.Errorf("got %s, want a warning with %s", a.Raw, defaultIssuer)
+	}
 }
 
 func TestNewClientWarnsOfTheDefaultIssuer(t *testing.T) {

@@ -37,6 +37,7 @@ var rfc9700 = []requirement{
 	{"2.1, 4.1.3", "MUST", "redirect URIs are compared as strings", "", redirectsMatchExactly},
 	{"4.1.3", "MUST", "the port of a loopback redirect may vary", "", loopbackPortsVary},
 	{"2.1, 4.11.2", "MUST", "a wrong client or redirect URI leads to no redirect", "", noOpenRedirect},
+	{"2.1, 4.11", "MUST", "the sign-in page is no open redirector", "", signInStaysOnTheSite},
 	{"4.11.2", "MUST", "the person is authenticated before any redirect", "", loginPrecedesRedirect},
 	{"4.11.2", "SHOULD", "automatic redirects go only to trusted URIs", "", onlyAdministratorsRegister},
 	{"2.1, 4.4.2", "SHOULD", "responses name their issuer, for clients that must prevent mix-ups", "", responsesNameIssuer},
@@ -46,6 +47,7 @@ var rfc9700 = []requirement{
 	{"2.1.1, 4.8.2", "MUST", "a challenge is bound to its code, and enforced", "", verifierIsEnforced},
 	{"2.1.1, 4.8.2", "MUST", "a verifier without a challenge is refused", "", noPKCEDowngrade},
 	{"2.1.1, 4.7.1", "MUST", "clients can detect PKCE", "", metadataIsPublished},
+	{"2.1.1, 4.5.3.2", "MUST", "the ID token of a code has the nonce of its request", "", nonceIsBound},
 	{"2.1.2", "SHOULD", "no access token is in an authorization response", "", onlyTheCodeFlow},
 	{"2.2.1, 4.9.3, 4.10", "SHOULD", "access tokens are bound to their sender",
 		"departs: only a login that is bound to a certificate passes its binding on, and there is no DPoP", bindingIsInherited},
@@ -60,6 +62,8 @@ var rfc9700 = []requirement{
 	{"2.6", "SHOULD", "the server publishes its metadata", "", metadataIsPublished},
 	{"2.6, 4.15.1", "SHOULD", "a client influences neither its ID nor a subject", "", clientsChooseNoIdentity},
 	{"2.6", "MUST", "only loopback redirect URIs have the scheme http", "", noPlainHTTPRedirects},
+	{"2.6", "SHOULD", "the server's own endpoints use TLS",
+		"departs: the operator chooses the issuer, and gets a warning for http outside loopback", plainHTTPIssuerWarns},
 	{"2.6, 4.17.2", "MUST", "messages inside the browser go to verified origins",
 		"does not apply: the response is always in the query", onlyTheCodeFlow},
 	{"2.6", "MUST", "the authorization endpoint has no CORS", "", noCORS},
@@ -170,6 +174,33 @@ func (s *consentServer) consentPages() (shown, allowed *httptest.ResponseRecorde
 	return shown, allowed
 }
 
+// postPassword sends Bob's password with the sign-in form, which then leads to next.
+func (s *consentServer) postPassword(next string) *httptest.ResponseRecorder {
+	s.Helper()
+	s.Post(rootID, "sys/auth/people/tune", obj{"listing_visibility": "unauth"}).Want(204)
+	address := "/ui/sign-in?with=people&next=" + url.QueryEscape(next)
+	shown := s.browse("", "GET", address, "")
+	form := url.Values{"username": {"bob"}, "password": {"pw"}}
+	for _, field := range hiddenField.FindAllStringSubmatch(shown.Body.String(), -1) {
+		form.Set(field[1], html.UnescapeString(field[2]))
+	}
+	cookie, _, _ := strings.Cut(shown.Header().Get("Set-Cookie"), ";")
+	return s.browse("", "POST", address, form.Encode(), "Cookie", cookie)
+}
+
+// passcodePage makes Bob's logins need a passcode, and returns the page that asks for it.
+func (s *consentServer) passcodePage() *httptest.ResponseRecorder {
+	s.Helper()
+	method := s.Post(rootID, "identity/mfa/method/totp", obj{"issuer": "Grove"}).Want(200).Text("data.method_id")
+	s.Post(rootID, "identity/mfa/method/totp/admin-generate", obj{"method_id": method, "entity_id": s.entity}).Want(200)
+	s.Post(rootID, "identity/mfa/login-enforcement/all", obj{"mfa_method_ids": method, "identity_entity_ids": s.entity})
+	w := s.postPassword("")
+	if !strings.Contains(w.Body.String(), "Enter your passcode") {
+		s.Fatalf("got %d %s, want the passcode page", w.Code, w.Body)
+	}
+	return w
+}
+
 // wantNoWayTo fails if a page redirects or links to an origin.
 func (s *consentServer) wantNoWayTo(origin string, w *httptest.ResponseRecorder) {
 	s.Helper()
@@ -189,7 +220,7 @@ func redirectsMatchExactly(s *consentServer) {
 	} {
 		s.AskForCode(s.login, obj{"scope": "openid", "redirect_uri": uri}).Is("error", "invalid_redirect_uri")
 	}
-	s.Post(rootID, "identity/oidc/client/agent", obj{"redirect_uris": "https://agent.example/*"})
+	s.Post(rootID, "identity/oidc/client/agent", obj{"redirect_uris": "https://agent.example/*"}).Want(204) // a plain character
 	s.AskForCode(s.login, signInScope).Is("error", "invalid_redirect_uri")
 }
 
@@ -211,6 +242,16 @@ func noOpenRedirect(s *consentServer) {
 				wrongClient := consentQuery("client_id", "other", "prompt", prompt)
 				s.wantNoWayTo(apitest.AgentRedirect, s.browse(login, "GET", page+"?"+wrongClient, ""))
 			}
+		}
+	}
+}
+
+func signInStaysOnTheSite(s *consentServer) {
+	for _, next := range []string{
+		"https://other.example/ui/", "//other.example/ui/", `/\other.example`, "/ui/..//other.example", "/\t/other.example",
+	} {
+		if w := s.postPassword(next); w.Header().Get("Location") != "/ui/" {
+			s.Errorf("next=%q: got %d to %q, want /ui/", next, w.Code, w.Header().Get("Location"))
 		}
 	}
 }
@@ -242,6 +283,9 @@ func formsAreNotForwarded(s *consentServer) {
 	if w := s.browse("", "POST", endpointPage, consentQuery()); w.Code != http.StatusSeeOther {
 		s.Errorf("a posted request: got %d, want 303", w.Code)
 	}
+	if w := s.postPassword(decisionPage + "?" + consentQuery()); w.Code != http.StatusSeeOther {
+		s.Errorf("the password form: got %d, want 303", w.Code)
+	}
 	if _, allowed := s.consentPages(); allowed.Code != http.StatusOK {
 		s.Errorf("the consent form: got %d, want a page that leads on by GET", allowed.Code)
 	}
@@ -269,6 +313,17 @@ func noPKCEDowngrade(s *consentServer) {
 	s.RedeemCode(s.code(wiki), asWiki).Want(200)
 	asWiki["code_verifier"] = apitest.CodeVerifier
 	s.RedeemCode(s.code(wiki), asWiki).Want(400)
+}
+
+func nonceIsBound(s *consentServer) {
+	wiki, asWiki := s.addWiki()
+	codes := map[string]string{}
+	for _, nonce := range []string{"first", "second"} {
+		codes[nonce] = s.code(apitest.Merged(wiki, obj{"nonce": nonce}))
+	}
+	for nonce, code := range codes {
+		s.RedeemCode(code, asWiki).Want(200).IDClaims().Is("nonce", nonce)
+	}
 }
 
 func metadataIsPublished(s *consentServer) {
@@ -359,6 +414,20 @@ func noPlainHTTPRedirects(s *consentServer) {
 	}
 }
 
+func plainHTTPIssuerWarns(s *consentServer) {
+	for _, path := range []string{"identity/oidc/config", apitest.DefaultProvider} {
+		for issuer, want := range map[string]bool{
+			"http://grove.example": true, "http://localhost.example": true, "https://grove.example": false,
+			"http://127.0.0.1:8200": false, "http://[::1]": false, "http://localhost": false,
+		} {
+			a := s.Post(rootID, path, obj{"issuer": issuer}).Want(200)
+			if got := strings.Contains(a.Raw, "unencrypted"); got != want {
+				s.Errorf("%s: got %s, want a warning about HTTP: %v", path, a.Raw, want)
+			}
+		}
+	}
+}
+
 func noCORS(s *consentServer) {
 	origin := []string{"Origin", "https://agent.example", "Access-Control-Request-Method", "GET"}
 	for _, method := range []string{"GET", "POST", "OPTIONS"} {
@@ -427,7 +496,13 @@ func noTokensInURLs(s *consentServer) {
 
 func pagesCannotBeFramed(s *consentServer) {
 	shown, allowed := s.consentPages()
-	for _, w := range []*httptest.ResponseRecorder{shown, allowed, s.browse("", "GET", "/ui/sign-in", "")} {
+	invalid := s.browse("", "GET", endpointPage+"?"+consentQuery("client_id", "other"), "")
+	denied := s.browse(rootID, "GET", decisionPage+"?"+consentQuery(), "")
+	if invalid.Code != http.StatusBadRequest || denied.Code != http.StatusForbidden {
+		s.Errorf("got %d and %d, want the error pages 400 and 403", invalid.Code, denied.Code)
+	}
+	signIn := s.browse("", "GET", "/ui/sign-in", "")
+	for _, w := range []*httptest.ResponseRecorder{shown, allowed, invalid, denied, signIn, s.passcodePage()} {
 		policy, options := w.Header().Get("Content-Security-Policy"), w.Header().Get("X-Frame-Options")
 		if !strings.Contains(policy, "frame-ancestors 'none'") || options != "DENY" {
 			s.Errorf("got the policy %q and X-Frame-Options %q, want no frames", policy, options)

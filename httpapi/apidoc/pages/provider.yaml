@@ -15,7 +15,7 @@ routes:
       name: (example profile) The name of the scope. `openid` is reserved.
       template: The claims as a JSON object, as it is or in base64. A value can be `{{time.now}}`,
         `{{time.now.plus.1h}}`, or a selector such as `{{identity.entity.name}}` or
-        `{{identity.entity.groups.names}}`.
+        `{{identity.entity.groups.names}}`. A claim whose value is an empty text is left out.
       description: A note for administrators.
     errors:
       400: The template does not parse, or it sets a claim that Grove sets, such as `sub`.
@@ -198,8 +198,8 @@ routes:
       code_challenge: The challenge of PKCE (RFC 7636), which a public client must send.
       code_challenge_method: (default plain) It is `S256` or `plain`.
       max_age: The greatest age of the login, in seconds. The ID token then has the claim `auth_time`.
-      prompt: With `login`, the login must be from the last minute. With `none`, a login that is too old
-        gets the error `login_required`.
+      prompt: With `login` or `select_account`, the login must be from the last minute. With `none`, a login that
+        is too old gets the error `login_required`. `consent` needs a `resource`. Other values are refused.
       resource: The URI of a [resource](consent.md), which asks for a consent instead of a sign-in (RFC 8707). It
         needs `S256`. `scope` then names policies that the resource offers, by default all.
       approved_scope: The `scope` of the consent that the person has seen and allowed, in a POST. Without it, a
