@@ -70,11 +70,15 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 	engine.Set(rq.Fields, "issuer", &c.Issuer)
 	engine.Set(rq.Fields, "subject", &c.Subject)
 	if rq.Fields.Text("issuer") != "" {
-		if err := checkIssuer(rq, c.Issuer); err != nil {
+		if err := checkIssuer(c.Issuer); err != nil {
 			return nil, err
 		}
-		rq.Warn("verifiers must expect the issuer %s in identity tokens; for a sign-in, give applications the issuer "+
-			"of their provider, by default %s", c.Issuer+issuerPath, c.Issuer+providerURLPath+idtoken.DefaultProvider)
+		rq.Warn("verifiers must expect the issuer %s", c.Issuer+issuerPath)
+		if len(settings.Names(idtoken.ClientPrefix)) > 0 {
+			rq.Warn("applications must expect the issuer of their provider, by default %s",
+				c.Issuer+providerURLPath+idtoken.DefaultProvider)
+			warnOfUnencryptedIssuer(rq, c.Issuer)
+		}
 	}
 	switch {
 	case c.Subject == accessorSubject:
@@ -87,18 +91,22 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 	return nil, save(rq, settings, issuerSetting, c)
 }
 
-// checkIssuer refuses an address that has more than a scheme, a host and a port, and warns of one without TLS.
-func checkIssuer(rq *request.Context, address string) error {
+// checkIssuer refuses an address that has more than a scheme, a host and a port.
+func checkIssuer(address string) error {
 	u, err := url.Parse(address)
 	if err != nil || len(address) > maxIssuer || u.Hostname() == "" ||
 		(address != "https://"+u.Host && address != "http://"+u.Host) {
 		return apierror.BadRequest("invalid issuer, which must include only a scheme, host, " +
 			"and optional port (e.g. https://example.com:8200)")
 	}
-	if idtoken.IsUnencrypted(u) {
+	return nil
+}
+
+// warnOfUnencryptedIssuer warns if people would sign in at address without TLS.
+func warnOfUnencryptedIssuer(rq *request.Context, address string) {
+	if u, err := url.Parse(address); err == nil && idtoken.IsUnencrypted(u) {
 		rq.Warn("the issuer uses http, so passwords, codes and tokens cross the network unencrypted: use https")
 	}
-	return nil
 }
 
 // baseURL returns the configured issuer, or else the API address of the member with the lowest ID.

@@ -203,16 +203,15 @@ func (z *authorization) checkPerson() (err error) {
 	return cmp.Or(err, checkAssignment(rq, z.client, rq.Node.PersonOf(&rq.Caller), http.StatusBadRequest, "access_denied"))
 }
 
-// checkPrompts refuses the values of the parameter prompt that the request cannot apply.
-func (z *authorization) checkPrompts(prompts []string) error {
+// checkPrompts refuses the values of the parameter prompt that the request cannot apply. Many clients
+// always send consent. A resource shows its page anyway, and for a sign-in the client's assignment is the consent.
+func checkPrompts(prompts []string) error {
 	for _, prompt := range prompts {
 		switch {
 		case !slices.Contains([]string{"none", "login", "select_account", "consent"}, prompt):
 			return badRequest("invalid_request", "prompt must be none, or have login, select_account or consent")
 		case prompt == "none" && len(prompts) > 1:
 			return badRequest("invalid_request", "prompt cannot have none together with another value")
-		case prompt == "consent" && z.rq.Fields.Text("resource") == "":
-			return badRequest("consent_required", "a sign-in has no consent page: leave out prompt=consent")
 		}
 	}
 	return nil
@@ -223,7 +222,7 @@ func (z *authorization) checkLoginAge() (limited bool, err error) {
 	rq := z.rq
 	prompts := strings.Fields(rq.Fields.Text("prompt"))
 	silent := slices.Contains(prompts, "none")
-	if err := z.checkPrompts(prompts); err != nil {
+	if err := checkPrompts(prompts); err != nil {
 		return false, err
 	}
 	var limits []time.Duration

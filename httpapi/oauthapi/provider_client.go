@@ -231,14 +231,19 @@ func randomHex(rq *request.Context, bytes int) (string, error) {
 	return hex.EncodeToString(b), random.Err
 }
 
-// warnOfDefaultIssuer warns unless the client's issuer is configured. Applications know a person by the
-// issuer and the subject, so a new issuer separates everybody from her account.
+// warnOfDefaultIssuer warns unless the client's issuer is configured, with TLS. Applications know a person
+// by the issuer and the subject, so a new issuer separates everybody from her account.
 func warnOfDefaultIssuer(rq *request.Context, settings setting.Table, c *idtoken.Client) {
 	hasOwnIssuer := func(name string) bool {
 		p, _ := idtoken.Load[idtoken.Provider](settings, idtoken.ProviderPrefix+name) // a read reports the error
 		return p != nil && p.Issuer != "" && p.Allows(c.ID)
 	}
-	if loadTokenConfig(settings).Issuer == "" && !slices.ContainsFunc(settings.Names(idtoken.ProviderPrefix), hasOwnIssuer) {
+	if slices.ContainsFunc(settings.Names(idtoken.ProviderPrefix), hasOwnIssuer) {
+		return
+	}
+	issuer := loadTokenConfig(settings).Issuer
+	warnOfUnencryptedIssuer(rq, issuer)
+	if issuer == "" {
 		rq.Warn("The issuer is the address of one node, and changes when that node leaves or a standby is promoted. "+
 			"Set issuer in %sconfig before an application depends on it.", identityPath)
 	}

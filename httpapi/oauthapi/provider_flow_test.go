@@ -113,7 +113,6 @@ func TestAuthorizationErrors(t *testing.T) {
 		{obj{"max_age": "soon"}, "invalid_request", true},
 		{obj{"prompt": "none login"}, "invalid_request", true},
 		{obj{"prompt": "create"}, "invalid_request", true},
-		{obj{"prompt": "login consent"}, "consent_required", true},
 		{obj{"code_challenge": challenge[1:]}, "invalid_request", true},
 		{obj{"code_challenge": challenge + challenge + challenge}, "invalid_request", true},
 		{obj{"code_challenge": challenge, "code_challenge_method": "s256"}, "invalid_request", true},
@@ -153,6 +152,7 @@ func TestAgeOfTheLogin(t *testing.T) {
 	s.Redeem(s.Code(obj{"prompt": "login"})).IDClaims().Is("auth_time", loggedIn)
 	s.Clock = s.Clock.Add(31 * time.Second)
 	s.Authorize(obj{"prompt": "login", "max_age": 3600}).OAuthError(400, "max_age_violation")
+	s.Authorize(obj{"prompt": "consent"}).Want(200)
 	s.Authorize(obj{"prompt": "select_account"}).OAuthError(400, "max_age_violation")
 }
 

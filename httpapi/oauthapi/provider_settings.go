@@ -130,10 +130,11 @@ func writeProvider(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if rq.Fields.Text("issuer") != "" {
-		if err := checkIssuer(rq, p.Issuer); err != nil {
+		if err := checkIssuer(p.Issuer); err != nil {
 			return nil, err
 		}
 		rq.Warn("applications must expect the issuer %s", p.Issuer+providerURLPath+name)
+		warnOfUnencryptedIssuer(rq, p.Issuer)
 	}
 	for _, scope := range p.Scopes {
 		if !idtoken.Exists(settings, idtoken.ScopePrefix+scope) {

@@ -124,6 +124,17 @@ func TestNewIssuerNamesThatOfSignIns(t *testing.T) {
 	}
 }
 
+func TestUnencryptedIssuerGetsItsWarningWithTheFirstClient(t *testing.T) {
+	t.Parallel()
+	s := newSignIn(t)
+	s.Delete(rootID, wikiClient).Want(204)
+	s.Post(rootID, "identity/oidc/config", obj{"issuer": "http://grove.example"}).
+		Is("warnings", arr{"verifiers must expect the issuer http://grove.example/v1/identity/oidc"})
+	if a := s.Post(rootID, wikiClient, obj{"key": "fast"}).Want(200); !strings.Contains(a.Raw, "unencrypted") {
+		t.Errorf("got %s, want a warning about HTTP", a.Raw)
+	}
+}
+
 func TestNewClientWarnsOfTheDefaultIssuer(t *testing.T) {
 	t.Parallel()
 	s := newSignIn(t)

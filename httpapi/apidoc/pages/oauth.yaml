@@ -145,8 +145,8 @@ routes:
         introspections is the ID of the token's entity, and not its accessor.
     status: 200
     may_be_empty: true
-    response: A warning names the issuers that verifiers and applications must expect. A second one is for
-      `http` outside loopback.
+    response: A warning names the issuer that verifiers must expect. Once a client exists, further ones name that of
+      applications, and object to `http` outside loopback.
     example: {issuer: "https://grove.example.com"}
 
   - route: GET identity/oidc/config

@@ -199,7 +199,8 @@ routes:
       code_challenge_method: (default plain) It is `S256` or `plain`.
       max_age: The greatest age of the login, in seconds. The ID token then has the claim `auth_time`.
       prompt: With `login` or `select_account`, the login must be from the last minute. With `none`, a login that
-        is too old gets the error `login_required`. `consent` needs a `resource`. Other values are refused.
+        is too old gets the error `login_required`. `consent` changes nothing, because a resource always shows its
+        page, and a sign-in has the consent of its assignment. Other values are refused.
       resource: The URI of a [resource](consent.md), which asks for a consent instead of a sign-in (RFC 8707). It
         needs `S256`. `scope` then names policies that the resource offers, by default all.
       approved_scope: The `scope` of the consent that the person has seen and allowed, in a POST. Without it, a
