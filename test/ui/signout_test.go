@@ -85,6 +85,22 @@ func TestSignOutEndsEarlierLogins(t *testing.T) {
 	s.wantTokens(amysLogins, 0)
 }
 
+func TestSignInFormEndsWhatOutlivesTheNewestLogin(t *testing.T) {
+	t.Parallel()
+	s := startSignOutServer(t)
+	amy := s.visit()
+	amy.logIn("amy")
+	s.giveAccess(amy)
+	newest := s.api("POST", "auth/userpass/login/amy", obj{"password": "pw"}).Text("auth", "client_token")
+	amy.paste(newest)
+	s.api("POST", "auth/token/revoke", obj{"token": newest})
+	s.wantTokens(accessTokens, 2)
+	amy.get("/ui/home").want(200, "End it now")
+	amy.post("/ui/sign-in/sign-out", nil).want(200, "You are signed out").wantNo("End it now")
+	s.wantTokens(accessTokens, 0)
+	s.wantTokens(amysLogins, 0)
+}
+
 func TestSignOutEndsTheAccessOfAPastedLogin(t *testing.T) {
 	t.Parallel()
 	s := startSignOutServer(t)

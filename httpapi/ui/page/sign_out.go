@@ -46,12 +46,20 @@ func (c *Context) heldTokens(s Session) (held []heldToken) {
 	return slices.DeleteFunc(append(held, s.held()), func(h heldToken) bool { return !h.needsEnding() })
 }
 
+// storedSession returns the session in the browser's cookie, also on a public page.
+func (c *Context) storedSession() (s Session) {
+	c.Cookies.Get(sessionCookie, &s)
+	return s
+}
+
+// HoldsTokens reports whether Sign out has anything to end. That can be so after the session's own token has ended.
+func (c *Context) HoldsTokens() bool { return len(c.heldTokens(c.storedSession())) > 0 }
+
 // replaceSession makes next the browser's session. If the person stays the same, her earlier tokens stay
 // valid until Sign out, so that a fresh login for one application does not end her access at the others.
 // All other tokens end now, and so do the oldest ones that the cookie has no room for.
 func (c *Context) replaceSession(next Session) error {
-	var previous Session
-	c.Cookies.Get(sessionCookie, &previous)
+	previous := c.storedSession()
 	var earlier []heldToken
 	for _, h := range c.heldTokens(previous) {
 		if h.is(next) {
@@ -90,7 +98,7 @@ func (c *Context) rememberNewest(held []heldToken) int {
 // SignOut removes the session, and ends what all its sign-ins have obtained. It reports whether these have
 // issued a token. The error describes a failed revocation for the user.
 func (c *Context) SignOut() (issued bool, err error) {
-	held := c.heldTokens(c.Session)
+	held := c.heldTokens(c.storedSession())
 	c.EndSession()
 	return slices.ContainsFunc(held, func(h heldToken) bool { return h.Issued }), c.endTokens(held)
 }

@@ -24,6 +24,7 @@ func Family() page.Family {
 	return page.Family{Name: "signin", Files: files, Routes: []page.Route{
 		{Path: page.SignIn, Get: withForm(showForm), Post: withForm(signIn), Public: true, OnStandby: true},
 		{Path: page.SignIn + "/namespace", Post: withForm(chooseNamespace), Public: true},
+		{Path: page.SignIn + "/sign-out", Post: signOutAtForm, Public: true},
 		{Path: passcodePath, Post: withForm(checkPasscodes), Public: true},
 		{Path: callbackPrefix + "{mount...}", Get: withCallbackForm(finishOIDC), Public: true},
 		{Path: vaultCallbackPrefix + "{mount...}", Get: finishAtVaultCallback, Public: true},
@@ -43,6 +44,8 @@ type form struct {
 	Err       error
 	// AskNamespace unfolds the field of the namespace, because the chosen one was refused.
 	AskNamespace bool
+	// HoldsTokens offers Sign out, because earlier logins can outlive the one that a session shows.
+	HoldsTokens bool
 }
 
 // withForm runs a step of a sign-in. If the step is refused, the form shows the reason.
@@ -74,6 +77,7 @@ func withForm(step func(*page.Context, *form) error) func(*page.Context) error {
 }
 
 func showForm(c *page.Context, f *form) error {
+	f.HoldsTokens = c.HoldsTokens() && !f.Standby
 	return c.Render(page.View{
 		Template: "form", Title: "Sign in to " + cmp.Or(c.Node.ClusterName, "Grove"),
 		Status: page.Status(f.Err), Data: f,
@@ -171,4 +175,12 @@ func signOut(c *page.Context) error {
 			"The token that you entered ends only if it descends from one of them.")
 	}
 	return c.RedirectWithFlash(form, "You are signed out. Your token was not revoked.")
+}
+
+// signOutAtForm is Sign out on the sign-in form, which knows no session.
+func signOutAtForm(c *page.Context) error {
+	if _, err := c.SignOut(); err != nil {
+		return c.RedirectWithFlash(page.SignIn, "You are signed out, but some access may remain.", err.Error())
+	}
+	return c.RedirectWithFlash(page.SignIn, "You are signed out, and the logins that this browser has made are revoked.")
 }
