@@ -50,7 +50,7 @@ func TestSignIn(t *testing.T) {
 	if err := json.Unmarshal([]byte(s.Get("", defaultProvider+"/.well-known/keys").Want(200).Raw), &keys); err != nil {
 		t.Fatal(err)
 	}
-	signed, err := jose.ParseSigned(tokens.Text("id_token"), idtoken.Algorithms)
+	signed, err := jose.ParseSignedCompact(tokens.Text("id_token"), idtoken.Algorithms)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 type Offers struct{ wall }
 
 // Offers returns the offers.
-func (v Scope) Offers() Offers { return Offers{v.wall} }
+func (v Scope) Offers() Offers { return Offers(v) }
 
 // Get returns the offer with that name.
 func (v Offers) Get(name string) (ticket.Offer, bool) {
@@ -32,7 +32,7 @@ func (v Offers) Names() []string { return ticket.OffersOf(v.m).Names(v.in) }
 type Tickets struct{ wall }
 
 // Tickets returns the tickets and access requests.
-func (v Scope) Tickets() Tickets { return Tickets{v.wall} }
+func (v Scope) Tickets() Tickets { return Tickets(v) }
 
 // Request returns a pending access request.
 func (v Tickets) Request(id token.Accessor, now token.Instant) (ticket.AccessRequest, bool) {
