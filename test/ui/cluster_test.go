@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
@@ -157,9 +158,16 @@ func TestPagesWithoutQuorum(t *testing.T) {
 		return regexp.MustCompile(`The loss of the zone .*east.* ends the quorum`).MatchString(u.get("/ui/").Body)
 	})
 
+	leader.sendSlowly(500 * time.Millisecond)
+	poll.Until(t, "the follower shows the leader's slow request", func() bool {
+		page := u.get("/ui/").Body
+		return strings.Contains(page, `<td class="node"><bdi>grove1`) && !strings.Contains(page, "are missing")
+	})
+
 	leader.stop()
 	poll.Until(t, "the follower misses its leader", func() bool { return u.get("/v1/sys/health").Status == 474 })
-	u.get("/ui/").want(200, "has no leader", "No answer from", "grove1", "reaches 0 of 1 voter", "token-count")
+	u.get("/ui/").want(200, "has no leader", "No answer from", "grove1", "reaches 0 of 1 voter", "token-count",
+		"<bdi>grove1</bdi></strong> are missing", "on the nodes that have answered")
 	u.get("/ui/tokens").want(503, "no quorum", "Start the missing nodes")
 	u.post("/ui/sign-out", nil).want(503, "no quorum", "signed out")
 	u.get("/ui/").want(503).wantNo("token-count")

@@ -21,8 +21,12 @@ import (
 	"github.com/tokengrove/grove/internal/slowlog"
 )
 
-// memberTimeout is long enough for two round trips on a link that makes requests slow.
-const memberTimeout = 5 * time.Second
+const (
+	// memberTimeout is long enough for two round trips on a link that makes requests slow.
+	memberTimeout = 5 * time.Second
+	// pageTimeout replaces it for the web interface. A page has other parts to show, and asks again every few seconds.
+	pageTimeout = 500 * time.Millisecond
+)
 
 // Cluster is the node's view of its cluster. Unless it is also a members, a list covers only this node.
 type Cluster interface{ Status() fsm.ClusterStatus }
@@ -70,7 +74,12 @@ func list(rq *request.Context, m members) (*wire.Response, error) {
 	data := &slowlog.List{ThresholdMillis: rq.Node.SlowRequests.Threshold.Milliseconds()}
 	if rq.Fields.Boolean("all_nodes") && m != nil {
 		rq.Outcome.Waited = true // a slow link must not fill the list with the requests for it
-		ctx, cancel := context.WithTimeout(rq.Ctx, memberTimeout)
+		timeout := memberTimeout
+		if page, ok := rq.Input.Writer.(request.PageWriter); ok {
+			timeout = pageTimeout
+			page.BeginLongCall(wire.StreamIdleTimeout)
+		}
+		ctx, cancel := context.WithTimeout(rq.Ctx, timeout)
 		defer cancel()
 		data.Selection, data.Nodes = m.SlowRequests(ctx, rq.State.BarrierPassed, q)
 	} else {

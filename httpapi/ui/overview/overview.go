@@ -72,9 +72,6 @@ func showCluster(c *page.Context) error {
 	}
 	d := &cluster{Node: c.Node, Period: findPeriod(c.Query("period"))}
 	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), url.Values{"history": {d.Period.Name}})
-	if d.Stats.Err == nil {
-		d.Slow = readSlowRequests(c, d.Period)
-	}
 	d.Members.read(c, page.Path("sys/ha-status"), nil)
 	d.Health.Err, d.Recent.Err = errNoQuorum, errNoQuorum
 	if c.Node.Standby() {
@@ -89,6 +86,9 @@ func showCluster(c *page.Context) error {
 		if err := c.Read(page.Path("auth/token/lookup-self"), nil, &d.Self); err != nil {
 			return err
 		}
+	}
+	if d.Stats.Err == nil { // last, because the page gives up its slot to wait for the other nodes
+		d.Slow = readSlowRequests(c, d.Period)
 	}
 	return c.Render(page.View{
 		Template: "cluster", Title: "Cluster", Data: d, Assets: []string{"cluster.css", "charts.js"},

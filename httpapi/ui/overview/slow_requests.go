@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/history"
@@ -14,7 +15,7 @@ import (
 
 const shownSlowRequests = 10
 
-// slowRequests is the part that lists the slow requests of the period, or of one step of the charts.
+// slowRequests is the part that lists the slow requests of all nodes in the period, or in one step of the charts.
 type slowRequests struct {
 	part[slowlog.List]
 	// From and To bound the chosen step. They are zero without one.
@@ -25,7 +26,7 @@ type slowRequests struct {
 func readSlowRequests(c *page.Context, p period) (s slowRequests) {
 	ranges := history.Ranges()
 	r := ranges[slices.IndexFunc(ranges, func(r history.Range) bool { return r.Name == p.Name })]
-	query := url.Values{"since": {p.Name}, "limit": {strconv.Itoa(shownSlowRequests)}}
+	query := url.Values{"all_nodes": {"true"}, "since": {p.Name}, "limit": {strconv.Itoa(shownSlowRequests)}}
 	if at, err := strconv.ParseUint(c.Query("at"), 10, 32); err == nil {
 		s.From = time.Unix(int64(at), 0).UTC()
 		s.To = s.From.Add(r.Step)
@@ -41,6 +42,24 @@ func readSlowRequests(c *page.Context, p period) (s slowRequests) {
 // Threshold returns the time from which a request is slow.
 func (s slowRequests) Threshold() time.Duration {
 	return time.Duration(s.Data.ThresholdMillis) * time.Millisecond
+}
+
+// Missing returns the nodes whose requests the list lacks, each with the reason.
+func (s slowRequests) Missing() (nodes []slowlog.Node) {
+	for _, n := range s.Data.Nodes {
+		if isTimeout(n.Error) {
+			n.Error = "it has not answered in time"
+		}
+		if n.Error != "" {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// isTimeout recognizes the texts of a connection and of a call that have reached their deadline.
+func isTimeout(reason string) bool {
+	return strings.HasSuffix(reason, "deadline exceeded") || strings.HasSuffix(reason, "i/o deadline reached")
 }
 
 // Meaning explains a phase.

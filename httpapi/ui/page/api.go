@@ -36,6 +36,8 @@ type Response struct {
 	Data     json.RawMessage `json:"data"`
 	Auth     json.RawMessage `json:"auth"`
 	Warnings []string        `json:"warnings"`
+
+	waitsSince time.Time // zero unless the call has waited for another system
 }
 
 // Decode stores the response's data in out, which may be nil. Untyped numbers become json.Number.
@@ -125,6 +127,9 @@ func (c *Context) roundTrip(call Call) (*Response, error) {
 	}
 	rs := &Response{Status: http.StatusOK, Header: http.Header{}}
 	c.site.api.ServeHTTP(recorder{rs, c}, r)
+	if !rs.waitsSince.IsZero() {
+		c.waited += time.Since(rs.waitsSince)
+	}
 	c.undo.read(rs.Header)
 	return rs, nil
 }
@@ -179,6 +184,7 @@ type recorder struct {
 
 // BeginLongCall implements request.PageWriter. A page that waits for a directory keeps no other page waiting.
 func (r recorder) BeginLongCall(d time.Duration) {
+	r.rs.waitsSince = time.Now()
 	r.page.releaseSlot()
 	r.page.AllowTime(d)
 }

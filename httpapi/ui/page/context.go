@@ -24,11 +24,12 @@ type Context struct {
 	site      *site
 	templates *templates
 	start     time.Time
-	access    *Access    // nil until Access has read it
-	slots     *heldSlots // nil before acquireSlot
-	typed     url.Values // nil unless the request is a query form
-	warnings  []string   // of the page's changes, for RedirectWithFlash
-	undo      undoOffer  // of its last destructive request, likewise
+	waited    time.Duration // in long calls
+	access    *Access       // nil until Access has read it
+	slots     *heldSlots    // nil before acquireSlot
+	typed     url.Values    // nil unless the request is a query form
+	warnings  []string      // of the page's changes, for RedirectWithFlash
+	undo      undoOffer     // of its last destructive request, likewise
 }
 
 // serve runs the checks of a route and then its handler.
@@ -114,8 +115,9 @@ func (c *Context) send(status int, contentType string, body []byte) {
 		h.Set("Content-Encoding", "gzip")
 	}
 	h.Set("Content-Type", contentType)
-	// Scripts pace their updates by this time.
-	h.Set("Server-Timing", fmt.Sprintf("page;dur=%.1f", time.Since(c.start).Seconds()*1000))
+	// Scripts pace their updates by this time. A wait for a silent node is no work, and must not slow them down.
+	cost := time.Since(c.start) - c.waited
+	h.Set("Server-Timing", fmt.Sprintf("page;dur=%.1f", cost.Seconds()*1000))
 	c.releaseSlot()
 	c.writer.WriteHeader(status)
 	c.writer.Write(body) // fails only if the browser has disconnected
