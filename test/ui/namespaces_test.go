@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
 func (u *user) switchTo(namespace string) response {
@@ -59,7 +62,8 @@ func TestNamespacePages(t *testing.T) {
 	u.post("/ui/namespaces/limits?name=dev", url.Values{"id": {id}, "tokens": {"many"}}).want(400, "whole number")
 	u.post("/ui/namespaces/limits?name=dev", url.Values{"id": {id}, "memory_bytes": {"2MiB"}}).
 		want(200, "Saved the limits of red/dev/", "Limits and usage")
-	u.get("/ui/namespaces/limits?name=dev").want(200, "2 MiB")
+	u.get("/ui/namespaces/limits?name=dev").want(200, "of 2 MiB", `value="2MiB"`)
+	u.get("/ui/namespaces").want(200, "of 2 MiB", "limits?name=dev").wantNo("allowance?name=dev")
 
 	u.confirmNamespace("lock", "dev", "stop working").want(200, "Unlock key")
 	u.switchTo("red/dev").want(423, "locked")
@@ -138,6 +142,9 @@ func TestLayoutOfANamespace(t *testing.T) {
 	u := s.visit()
 	u.get("/ui/sign-in?with=userpass&namespace=red")
 	u.post("/ui/sign-in?with=userpass&namespace=red", url.Values{"username": {"amy"}, "password": {"a long password"}})
+	u.get("/ui/home").want(200, "Team <bdi>red/", "of 100,000", "red/dev/", ">locked<", "Manage namespaces")
+	member := s.api("POST", "red/auth/token/create", obj{"policies": []string{"default"}}).Text("auth", "client_token")
+	s.signIn(member).get("/ui/home").want(200).wantNo(`id="team"`, "red/dev/")
 	b := u.browse()
 	for _, page := range []string{"home", "tokens", "namespaces", "namespaces/delete?name=" + long} {
 		b.open("/ui/" + page)
@@ -160,14 +167,39 @@ func TestLayoutOfTheOperatorsNamespacePages(t *testing.T) {
 	s.api("POST", "sys/namespaces/recommendations", obj{"custom_metadata": obj{"owner": "search@example.com"}})
 	s.api("POST", "sys/grove/namespace-allowances/recommendations",
 		obj{"addresses": []string{"127.0.0.9:1", "127.0.0.9:2", "127.0.0.9:3", "127.0.0.9:4", "127.0.0.9:5"}})
-	b := s.browse(s.Root)
+	s.api("POST", "sys/namespaces/billing", obj{})
+	s.api("POST", "sys/namespaces/api-lock/lock/billing", obj{})
+	s.api("POST", "sys/grove/namespace-limits/recommendations", obj{"tokens": "5", "mounts": "1"})
+	for range 4 {
+		s.api("POST", "recommendations/auth/token/create", obj{"policies": []string{"default"}})
+	}
+	u := s.signIn(s.Root)
+	page := u.get("/ui/namespaces").want(200, "2 teams", ">80%<", ">full<", "unlock?name=billing").
+		wantNo("/lock?name=billing", `value="billing/"`).Body
+	if strings.Index(page, "billing/") < strings.Index(page, "recommendations/") {
+		t.Error("got billing first, want the team that is near its limit")
+	}
+	s.signIn(s.tokenWithPolicy(`path "sys/namespaces/*" { capabilities = ["read", "list"] }`)).get("/ui/namespaces").
+		want(200, "billing/", "Enter", "list on sys/grove/namespace-limits/").wantNo("MiB", "?name=")
+
+	b := u.browse()
 	b.open("/ui/namespaces")
+	b.waitFor(`document.querySelector("#menu nav > ul [aria-current]")`) // in no group
 	b.audit("namespaces")
 	b.wantUnbroken(390, "tbody code bdi")
+	b.withElement(".actions > button", `e.focus()`)
+	b.press("\r")
+	b.waitFor(`document.querySelector(".action-menu:popover-open")`)
+	b.audit("namespace-menu")
+	b.press(kb.Escape)
+	b.waitFor(`!document.querySelector(".action-menu:popover-open") && document.activeElement.matches(".actions > button")`)
+	b.do(chromedp.EmulateViewport(390, 800))
+	b.press("\r\t\t\r")
+	b.waitFor(`location.pathname === "/ui/namespaces/limits"`)
 	b.open("/ui/namespaces/allowance?name=recommendations")
 	b.audit("namespace-allowance")
 	b.wantNoScrolling(390, "#addresses")
 	b.open("/ui/namespaces/limits?name=recommendations")
 	b.audit("namespace-limits")
-	b.waitText("under 0.1 MiB")
+	b.waitText("KiB of 64 MiB")
 }

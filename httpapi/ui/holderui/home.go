@@ -32,6 +32,7 @@ type home struct {
 	Credentials   []credential
 	CanCreate     bool
 	Diagnosis     *diagnosis.Report // nil if the user may not read it, or browses tokens
+	Team          *team             // likewise
 }
 
 // tokenTable is one page of the user's tokens.
@@ -50,8 +51,12 @@ func showHome(c *page.Context) (err error) {
 	h.Self.ID = "" // must never reach a page
 	h.AtHome = c.Namespace == c.Session.Home
 	can := c.CanEach(page.Need(ownTokensPath, "read"), needCreate, needDiagnosis)
-	if can[2] && h.Search == "" && h.Below == "" && c.Query("after") == "" {
+	browsesTokens := h.Search != "" || h.Below != "" || c.Query("after") != ""
+	if can[2] && !browsesTokens {
 		h.Diagnosis = readDiagnosis(c)
+	}
+	if !browsesTokens {
+		h.Team = readTeam(c)
 	}
 	if can[0] && h.AtHome && h.Self.Accessor != "" {
 		if h.Tokens, err = readTokenTable(c, h.Search, h.Below); err != nil {

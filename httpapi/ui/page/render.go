@@ -134,7 +134,7 @@ func (t *templates) lookup(name string) (*template.Template, error) {
 
 func (t *templates) parse(name string) (*template.Template, error) {
 	set, err := template.New(t.family.Name+"/"+name).Funcs(sharedFuncs(t.assets)).Funcs(t.family.Funcs).
-		ParseFS(files, "templates/layout.html", "templates/input.html")
+		ParseFS(files, "templates/layout.html", "templates/input.html", "templates/namespace_usage.html")
 	if err != nil {
 		return nil, err
 	}

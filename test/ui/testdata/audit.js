@@ -63,7 +63,7 @@
 
   function checkFocusOrder() {
     // The links of the menu scroll by themselves, so their places are compared only with each other.
-    // The same holds for the controls of a dialog.
+    // The same holds for the controls of a dialog, and of a row's menu.
     const previousIn = new Map();
     for (const e of visible(CONTROLS).filter((e) => e.tabIndex >= 0 && !e.disabled)) {
       if (e.tabIndex > 0) report("positive tabindex", e);
@@ -72,7 +72,7 @@
       if (getComputedStyle(e.parentElement).position === "sticky") continue; // has no fixed place
       // The focus may move up only into a column further right.
       const box = e.getBoundingClientRect();
-      const menu = e.closest("#menu nav, dialog");
+      const menu = e.closest("#menu nav, dialog, .action-menu");
       const previous = previousIn.get(menu);
       if (previous && box.bottom < previous.top && box.left <= previous.left) {
         report("focus order runs against the layout", e);

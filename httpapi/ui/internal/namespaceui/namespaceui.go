@@ -8,13 +8,13 @@ import (
 	"cmp"
 	"embed"
 	"net/http"
-	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/ui/internal/namespaceusage"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
-//go:embed templates
+//go:embed templates assets
 var files embed.FS
 
 const (
@@ -29,8 +29,7 @@ func Family() page.Family {
 	return page.Family{
 		Name: "namespaces", Files: files,
 		Links: []page.Link{{
-			Group: page.PeopleGroup, Label: "Namespaces", URL: listURL, Icon: "folder",
-			Needs: page.Need(namespacesPath+"/", "list"),
+			Label: "Namespaces", URL: listURL, Icon: "folder", Needs: namespaceusage.NeedList,
 		}},
 		Routes: []page.Route{
 			{Path: listURL, Get: func(c *page.Context) error { return showList(c, nil) }, Post: create},
@@ -45,20 +44,22 @@ func Family() page.Family {
 }
 
 // child is a namespace directly below the session's.
-type child struct {
-	ID, Path string
-	Locked   bool
-	Metadata map[string]string `json:"custom_metadata"`
-	Name     string            `json:"-"`
+type child = namespaceusage.Child
+
+// row is a child with the actions that the user may take.
+type row struct {
+	child
+	CanLockOrUnlock, CanReadLimits, CanReadAllowance, CanDelete bool
 }
 
 // list is the dot of list.html.
 type list struct {
 	Here      string
 	Ancestors []string // that the token reaches, outermost first
-	Children  []child
+	Rows      []row
 	Count     int
-	Limits    []limitRow // of Here; nil if it has none, or the token may not read them
+	Report    *namespaceusage.Report // of Here; nil if it has no limits, or the token may not read them
+	NoUsage   string                 // the reason why the rows have no usage
 	CanCreate bool
 	ListErr   error
 	Err       error // of a form
@@ -66,34 +67,54 @@ type list struct {
 
 func showList(c *page.Context, refused error) error {
 	l := &list{Here: c.Namespace, Ancestors: ancestors(c.Session.Home, c.Namespace), Err: refused}
-	var answer struct {
-		Keys []string
-		Info map[string]child `json:"key_info"`
-	}
-	// An unknown namespace and an empty list both get 404, and only the second has no message.
-	rs, err := c.Call(page.Call{Method: "LIST", Path: page.Path(namespacesPath + "/")})
-	switch {
-	case err == nil:
-		err = rs.Decode(&answer)
-	case page.Status(err) == http.StatusNotFound && !strings.Contains(err.Error(), "namespace not found"):
-		err = nil
-	}
-	if l.ListErr = err; err != nil && !page.IsRefusal(err) {
+	can := c.CanEach(namespaceusage.NeedOwn, namespaceusage.NeedChildren, page.Need(namespacesPath+"/new", "update"))
+	canReadOwn, canListUsage, canCreate := can[0], can[1], can[2]
+	children, err := namespaceusage.ReadChildren(c, canListUsage)
+	if err != nil && !page.IsRefusal(err) {
 		return err
 	}
-	if l.Here != "" && c.Can(page.Need(limitsPath, "read")) {
-		l.Limits, _ = readLimits(c, "") // the list must render without them
+	if l.Here != "" && canReadOwn {
+		l.Report, _ = namespaceusage.Read(c) // the list must render without it
 	}
-	slices.Sort(answer.Keys)
-	for _, key := range answer.Keys[:min(len(answer.Keys), maxRows)] {
-		row := answer.Info[key]
-		row.Name = strings.TrimSuffix(key, "/")
-		l.Children = append(l.Children, row)
+	if !canListUsage {
+		l.NoUsage = namespaceusage.NeedChildren.Explain()
 	}
-	l.Count, l.CanCreate = len(answer.Keys), err == nil && c.Can(page.Need(namespacesPath+"/new", "update"))
+	l.Rows, l.Count = withActions(c, children[:min(len(children), maxRows)]), len(children)
+	l.ListErr = err
+	l.CanCreate = err == nil && canCreate
 	return c.Render(page.View{
 		Template: "list", Title: "Namespaces", Data: l, Status: cmp.Or(page.Status(refused), page.Status(err)),
+		Assets: []string{"namespaces.css"},
 	})
+}
+
+// withActions asks for the permissions of all rows in one call.
+func withActions(c *page.Context, children []child) (rows []row) {
+	if len(children) == 0 {
+		return nil
+	}
+	var needs []page.Permission
+	for _, n := range children {
+		lockPath := namespacesPath + "/api-lock/lock/"
+		if n.Locked {
+			lockPath = namespacesPath + "/api-lock/unlock/"
+		}
+		needs = append(needs,
+			page.Need(namespacesPath+"/"+n.Name, "read"),
+			page.Need(lockPath+n.Name, "update"),
+			page.Need(limitsPath+"/"+n.Name, "read"),
+			page.Need(allowancesPath+"/"+n.Name, "read", "sudo"),
+			page.Need(namespacesPath+"/"+n.Name, "delete"))
+	}
+	allowed, perChild := c.CanEach(needs...), len(needs)/len(children)
+	for i, n := range children {
+		r, can := row{child: n}, allowed[i*perChild:]
+		if canFind := can[0]; canFind { // the page of each action starts with findChild
+			r.CanLockOrUnlock, r.CanReadLimits, r.CanReadAllowance, r.CanDelete = can[1], can[2], can[3], can[4]
+		}
+		rows = append(rows, r)
+	}
+	return rows
 }
 
 // ancestors returns the namespaces from home down to the parent of here.
