@@ -26,6 +26,8 @@ type session struct {
 	flags  *pflag.FlagSet
 	undo   *undoNotices
 
+	tolerated error // a refusal that the command has ignored, and that may explain its later failure
+
 	nonInteractive bool // never prompt
 	exactValues    bool // key=value arguments are stored as they are, not read as settings
 	reportsMisses  bool // see reportMiss

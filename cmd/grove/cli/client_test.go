@@ -282,14 +282,9 @@ func TestOnlyGrovesOwn503IsRepeated(t *testing.T) {
 
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
-	f := newFakeServer(t, respondWith(200, `{}`))
-	r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": strings.Replace(f.URL, "http:", "https:", 1)}, "", "token", "lookup")
-	if r.code != 2 || !strings.Contains(r.errOut, "The server uses plain HTTP") {
-		t.Errorf("TLS to a plain server: %+v", r)
-	}
 	// Use a fixed port, because another test could reuse the port of a closed server.
 	const closedPort = "http://127.0.0.1:1"
-	r = runCLI(t.Context(), map[string]string{"VAULT_ADDR": closedPort}, "", "token", "lookup")
+	r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": closedPort}, "", "token", "lookup")
 	if r.code != 2 || !strings.HasPrefix(r.errOut, "Error looking up token: cannot reach the server: ") {
 		t.Errorf("no server: %+v", r)
 	}

@@ -13,6 +13,20 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
+// rootDescription starts the help. Its example stands there, because the list of commands fills a screen.
+const rootDescription = `Grove is a clustered token store that speaks Vault's API.
+
+To try it, start a development server, and create a token in another terminal:
+
+  grove server -dev -dev-root-token-id=root
+
+  export VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=root
+  grove token create -policy=default -ttl=1h
+
+Commands find the server by VAULT_ADDR, and send the token in VAULT_TOKEN or that of "grove login".
+VAULT_CACERT names the file of a private CA, and VAULT_NAMESPACE the namespace of a team.
+"grove COMMAND --help" describes a command, with an example.`
+
 // commonAnnotation marks the flags that all client commands have.
 const commonAnnotation = "common"
 

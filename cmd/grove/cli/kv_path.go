@@ -54,6 +54,9 @@ func (s *kvSession) locate(arg string) (kvPath, error) {
 	}
 	a, err := s.client.Preparatory().Call(s.ctx, http.MethodGet,
 		mountLookupPath+cmp.Or(s.mountFlag, full), nil, nil)
+	if hasMessage(err, noNamespaceMessage) {
+		s.tolerated = err
+	}
 	if hasStatus(err, http.StatusNotFound) {
 		return kvPath{name: full}, nil // a server or proxy without this route has only version 1
 	}

@@ -40,16 +40,15 @@ func Run(ctx context.Context, args []string, env *process.Env) int {
 		fmt.Fprintln(env.Stderr, output.EscapeControls(capitalized(text)))
 	}
 	failed, ok := errors.AsType[*sessionError](err)
-	if !ok {
+	if !ok || err.Error() == "" {
 		return code
 	}
 	// The namespace has a line of its own, so the message stays as scripts know it.
-	if path := failed.session.client.Namespace(); path != "" && err.Error() != "" {
+	if path := failed.session.client.Namespace(); path != "" {
 		fmt.Fprintf(env.Stderr, "Namespace: %s/\n", output.SingleLine(path))
 	}
-	// A refusal during a migration may come from the old server.
-	if hint := failed.session.whyHint(err); hint != "" && !strings.HasPrefix(command.CommandPath(), "grove migrate") {
-		fmt.Fprintln(env.Stderr, output.SingleLine(hint))
+	for _, line := range failed.session.remedies(shortPath(command), err) {
+		fmt.Fprintln(env.Stderr, output.SingleLine(line))
 	}
 	return code
 }
@@ -85,7 +84,7 @@ func newRootFor(env *process.Env, args []string) *cobra.Command {
 
 func newRootWith(env *process.Env, commands commandTable) *cobra.Command {
 	root := &cobra.Command{
-		Use: "grove", Short: "Clustered token store", Version: env.Version,
+		Use: "grove", Short: "Clustered token store", Long: rootDescription, Version: env.Version,
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	if isDropIn(env) { // scripts for earlier releases of Grove know the form "grove version N"

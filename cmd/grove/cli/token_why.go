@@ -64,7 +64,7 @@ func unexplainedRefusal(err error) *client.APIError {
 	if !ok || refusal.Status != http.StatusForbidden || len(refusal.Messages) != 1 {
 		return nil
 	}
-	text := strings.Join(strings.Fields(refusal.Messages[0]), " ")
+	text := messageOf(refusal)
 	if text != "1 error occurred: * permission denied" && !strings.Contains(text, "* preflight capability check") {
 		return nil
 	}
@@ -76,23 +76,14 @@ var (
 		http.MethodGet: "read", "LIST": "list", http.MethodPut: explainapi.Write, http.MethodPost: explainapi.Write,
 		http.MethodPatch: "patch", http.MethodDelete: "delete",
 	}
-	loginPath = lazyregexp.New(`^auth/.+/login(/|$)`)
 	shellWord = lazyregexp.New(`^\w[\w./@:+=-]*$`)
 )
 
-// whyHint returns the command that explains the refusal in err, or "" if it would add nothing.
-func (s *session) whyHint(err error) string {
-	refusal := unexplainedRefusal(err)
-	if refusal == nil {
-		return ""
-	}
-	method, path := refusal.Request()
-	if path = strings.TrimPrefix(path, mountLookupPath); path == explainapi.WhyPath || loginPath.MatchString(path) {
-		return ""
-	}
+// whyCommand returns the command that explains the refusal of a request.
+func (s *session) whyCommand(method, path string) string {
 	why := s.command("token why")
 	if strings.HasPrefix(path, archivePath+"recover/") {
 		why = s.rootCommand("token why")
 	}
-	return fmt.Sprintf("To find out why, run: %s %s %s", why, capabilityOfMethod[method], quoteForShell(path))
+	return fmt.Sprintf("%s %s %s", why, capabilityOfMethod[method], quoteForShell(path))
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -109,6 +108,13 @@ func (c *Client) Preparatory() *Client {
 	return &plain
 }
 
+// WithoutRetries is Preparatory for a request that is not worth a wait.
+func (c *Client) WithoutRetries() *Client {
+	once := c.Preparatory()
+	once.maxAttempts = 1
+	return once
+}
+
 func newHTTPClient(t *tls.Config) *http.Client {
 	return &http.Client{
 		Timeout: DefaultTimeout,
@@ -202,16 +208,6 @@ func contentType(method string) string {
 		return "application/merge-patch+json"
 	}
 	return "application/json"
-}
-
-// explainConnectionError wraps a connection error, with a hint if the server does not use TLS.
-func explainConnectionError(err error) error {
-	var record tls.RecordHeaderError
-	if errors.As(err, &record) || strings.Contains(err.Error(), "server gave HTTP response to HTTPS client") {
-		return fmt.Errorf("cannot reach the server: %w\n\nThe server uses plain HTTP: "+
-			"use -address=http://… or VAULT_ADDR=http://…", err)
-	}
-	return fmt.Errorf("cannot reach the server: %w", err)
 }
 
 // Writes to wrapPath exist only to be wrapped, so they get a default TTL.

@@ -41,6 +41,15 @@ func (c *Client) LoadToken() error {
 	return err
 }
 
+// HasTokenOf reports whether the failed request was sent with the token of this client.
+func (c *Client) HasTokenOf(e *APIError) bool {
+	if !e.HadToken() {
+		return false // the token helper may not have run, and must not ask for a passphrase now
+	}
+	token, err := c.currentToken()
+	return err == nil && token == e.token
+}
+
 func (c *Client) currentToken() (string, error) {
 	if c.helperToken == nil {
 		return c.Token, nil

@@ -23,7 +23,7 @@ func (c *Client) send(h *http.Client, rq *http.Request) (*http.Response, error) 
 	for first := true; ; first = false {
 		rs, err := h.Do(rq)
 		if err != nil {
-			return nil, process.Exit(2, explainConnectionError(err))
+			return nil, process.Exit(2, fmt.Errorf("cannot reach the server: %w", err))
 		}
 		if rs.StatusCode < 300 || rs.StatusCode >= 400 {
 			c.offers.add(rs.Header)

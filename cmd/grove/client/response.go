@@ -23,6 +23,7 @@ type Response struct {
 	Body       []byte
 	noEffect   bool          // the response is a 503 of Grove itself
 	retryAfter time.Duration // delay before retrying a 503
+	token      string        // of the request
 	// Revoked is the number of tokens that the request revoked directly, excluding descendants. It
 	// is "" if the server reports none.
 	Revoked string
@@ -37,7 +38,15 @@ type APIError struct {
 	Messages    []string
 	// NoEffect reports a 503 of Grove itself, after which the request may be sent again.
 	NoEffect bool
+
+	token string // of the request
 }
+
+// HadToken reports whether the failed request was sent with a token.
+func (e *APIError) HadToken() bool { return e.token != "" }
+
+// URL returns the URL of the failed request.
+func (e *APIError) URL() string { return e.url }
 
 // Error implements error.
 func (e *APIError) Error() string {
@@ -69,7 +78,7 @@ func (a *Response) decode() bool {
 }
 
 func (a *Response) apiError(method, target string) *APIError {
-	e := &APIError{method: method, url: target, Status: a.status, NoEffect: a.noEffect}
+	e := &APIError{method: method, url: target, Status: a.status, NoEffect: a.noEffect, token: a.token}
 	list, ok := a.Fields["errors"].([]any)
 	if !ok { // the 404 for a wrong path in a KV mount has its reason among the warnings
 		list, ok = a.Fields["warnings"].([]any)
@@ -151,6 +160,9 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 	defer resp.Body.Close()
 	a := &Response{
 		status: resp.StatusCode, retryAfter: retryAfter(resp.Header), Revoked: resp.Header.Get("X-Grove-Revoked"),
+	}
+	if resp.Request != nil {
+		a.token = resp.Request.Header.Get("X-Vault-Token")
 	}
 	a.Advice = resp.Header.Values("X-Grove-Warning")
 	var err error
