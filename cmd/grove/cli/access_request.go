@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -163,25 +162,14 @@ func (s *session) awaitApproval(id string) (r wire.AccessRequest, err error) {
 	poller := s.client.Preparatory()
 	poller.ExtendTimeout(longPoll)
 	var query url.Values // the first read does not wait, so that a wrong login shows at once
-	for interrupted := false; ; {
-		a, err := poller.Call(s.ctx, http.MethodGet, accessRequestPath(id), query, nil)
+	for {
+		a, err := s.pollThroughOutages(poller, accessRequestPath(id), func() url.Values { return query }, time.Time{})
 		switch {
 		case s.ctx.Err() != nil:
 			return r, fmt.Errorf("the wait was interrupted, and the request stays open. Continue with: %s", s.resumeCommand(id))
-		case isOutage(err):
-			if !interrupted {
-				s.warn("WARNING! The wait is interrupted, and goes on when the server is back: %v", err)
-			}
-			interrupted = true
-			select {
-			case <-time.After(reconnectPause):
-			case <-s.ctx.Done():
-			}
-			continue
 		case err != nil:
 			return r, fmt.Errorf("error waiting for the approval: %w", err)
 		}
-		interrupted = false
 		if err := a.DecodeData(&r); err != nil {
 			return r, err
 		}

@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -16,9 +14,6 @@ import (
 
 // longPoll is the longest wait of one request. It is below the usual time limits of proxies.
 const longPoll = 30 * time.Second
-
-// reconnectPause is the time between the attempts of a wait whose server is unavailable.
-const reconnectPause = time.Second
 
 func newKVWait(env *process.Env) *cobra.Command {
 	var known int
@@ -51,33 +46,27 @@ func newKVWait(env *process.Env) *cobra.Command {
 // awaitVersion returns the secret as soon as its current version is not the known one, or nil if
 // the secret is removed. A negative version stands for the current one.
 func (s *kvSession) awaitVersion(p kvPath, known int, timeout time.Duration) (*client.Response, error) {
-	poller, deadline := s.client.Preparatory(), time.Now().Add(timeout)
+	var deadline time.Time
+	if timeout > 0 {
+		deadline = time.Now().Add(timeout)
+	}
+	poller := s.client.Preparatory()
 	if s.client.PrintsOnly() {
 		poller = s.client
 	}
 	poller.ExtendTimeout(longPoll)
-	for interrupted := false; ; {
-		var query url.Values
-		if known >= 0 {
-			wait := longPoll
-			if timeout > 0 {
-				wait = min(wait, max(time.Until(deadline), 0).Truncate(time.Second)+time.Second) // the API counts seconds
-			}
-			query = url.Values{"after_version": {strconv.Itoa(known)}, "wait": {wait.String()}}
+	query := func() url.Values {
+		if known < 0 {
+			return nil
 		}
-		a, err := poller.Call(s.ctx, http.MethodGet, p.route("data"), query, nil)
-		if isOutage(err) && s.ctx.Err() == nil && (timeout == 0 || time.Now().Before(deadline)) {
-			if !interrupted {
-				s.warn("WARNING! The wait is interrupted, and goes on when the server is back: %v", err)
-			}
-			interrupted = true
-			select {
-			case <-time.After(reconnectPause):
-			case <-s.ctx.Done():
-			}
-			continue
+		wait := longPoll
+		if timeout > 0 {
+			wait = min(wait, max(time.Until(deadline), 0).Truncate(time.Second)+time.Second) // the API counts seconds
 		}
-		interrupted = false
+		return url.Values{"after_version": {strconv.Itoa(known)}, "wait": {wait.String()}}
+	}
+	for {
+		a, err := s.pollThroughOutages(poller, p.route("data"), query, deadline)
 		if err != nil && !isNotFound(err) && !isNotFoundWithContent(a, err) {
 			return nil, fmt.Errorf("error waiting for %s: %w", p.route("data"), err)
 		}
@@ -97,11 +86,4 @@ func (s *kvSession) awaitVersion(p kvPath, known int, timeout time.Duration) (*c
 			return a, nil
 		}
 	}
-}
-
-// isOutage reports whether err shows a server that is down or restarts, and not a refusal.
-func isOutage(err error) bool {
-	_, unreachable := errors.AsType[*url.Error](err)
-	return unreachable && !errors.Is(err, client.ErrPrinted) || hasStatus(err, http.StatusBadGateway) ||
-		hasStatus(err, http.StatusServiceUnavailable) || hasStatus(err, http.StatusGatewayTimeout)
 }
