@@ -96,7 +96,7 @@ func (s *session) showArchiveStatus() (st wire.ArchiveStatus, err error) {
 	if err != nil {
 		return st, err
 	} else if !st.Enabled && s.print.ForHumans() {
-		return st, s.printLine("This cluster has no archive. See `grove operator archive enable`.")
+		return st, s.printLine("This cluster has no archive. An operator starts one with `grove operator archive enable`.")
 	}
 	return st, s.print.Object(a.Data(), archiveStatusRows(&st))
 }

@@ -61,7 +61,7 @@ func (f *whoFlags) run(s *session, args []string) error {
 				"which is lost when the device is disabled"))
 	case s.print.ForHumans():
 		defer s.warn("These are the records of one token. For all that descends from it, use " +
-			"`grove incident report -accessor=ACCESSOR FILE…`.")
+			"`grove incident report -accessor=ACCESSOR FILE…`" + orAsk + ".")
 		return printAuditMatches(s.env.Stdout, matches)
 	}
 	return s.printValue(matches)

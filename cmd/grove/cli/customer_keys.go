@@ -86,7 +86,7 @@ func (s *session) findKeyRole(named string) (string, error) {
 	if named == "" {
 		a, err := s.list("listing token roles", "auth/token/roles", nil)
 		if err != nil {
-			return "", replaceNotFound(err, "there is no token role: run grove customer setup first")
+			return "", replaceNotFound(err, "there is no token role: run grove customer setup first"+orAsk)
 		}
 		names, _ = a.Data()["keys"].([]any)
 	}
@@ -120,11 +120,11 @@ func (f *issueFlags) createCustomers(s *session, names []string) error {
 			return err
 		case customer == nil && role.Data()["key_known_customers_only"] == true:
 			return process.Exit(2, fmt.Errorf("the role %s issues keys only to existing customers: check the name %q, "+
-				"or create it with grove customer write", f.role, name))
+				"or create it with grove customer write"+orAsk, f.role, name))
 		case customer == nil:
 			unknown = append(unknown, name)
 		case customer["plan"] != f.plan:
-			return process.Exit(2, fmt.Errorf("the customer %q has the plan %v: change it with grove customer write",
+			return process.Exit(2, fmt.Errorf("the customer %q has the plan %v: change it with grove customer write"+orAsk,
 				name, customer["plan"]))
 		}
 	}

@@ -144,7 +144,7 @@ func (s *session) findIdentity(kind identityKind, arg string) (o *identityObject
 	}
 	if o == nil && err == nil {
 		return nil, missingIdentityError{process.Exit(2,
-			fmt.Errorf("no %s has the name, ID or alias %q: try %s -search=TEXT", kind, arg,
+			fmt.Errorf("no %s has the name, ID or alias %q: try %s -search=TEXT"+orAsk, kind, arg,
 				s.command(fmt.Sprintf("identity %s list", kind))))}
 	}
 	return o, err

@@ -63,7 +63,7 @@ func newAliasAdd(env *process.Env) *cobra.Command {
 			if other != nil && other.ID != id && !move {
 				return process.Exit(2,
 					fmt.Errorf("the alias belongs to the entity %q: take it over with its tokens by "+
-						"%s %s -into=%s, or without them by -move",
+						"%s %s -into=%s"+orAsk+", or without them by -move",
 						other.Name, s.command("identity merge"), other.ID, id))
 			}
 			a, err := s.put("adding the alias", "identity/entity-alias", map[string]any{

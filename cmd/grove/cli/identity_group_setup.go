@@ -97,7 +97,7 @@ func (s *session) offerUserpass() error {
 	case err != nil || visibility == "unauth":
 		return err
 	case visibility == "hidden":
-		s.warn("Warning: the sign-in page hides userpass. To offer it, run: %s -listing-visibility=unauth userpass",
+		s.warn("Warning: the sign-in page hides userpass. To offer it, run: %s -listing-visibility=unauth userpass"+orAsk,
 			s.command("auth tune"))
 		return nil
 	}

@@ -94,7 +94,7 @@ func (s *session) checkNameIsFree(kind identityKind, name string) error {
 	o, err := s.lookUpIdentity(kind, map[string]any{"name": name})
 	if o != nil {
 		return process.Exit(2,
-			fmt.Errorf("the %s %q exists already: change it with %s", kind, o.Name,
+			fmt.Errorf("the %s %q exists already: change it with %s"+orAsk, kind, o.Name,
 				s.command(fmt.Sprintf("identity %s update", kind))))
 	}
 	return err

@@ -68,6 +68,7 @@ func (f *showFlags) describe(d *wire.Descendants, in *wire.Incident, width int) 
 			next = []output.Line{{Text: "Next: grove incident contain " + in.Name + spareFlags(&d.Source), Style: output.Bold}}
 		}
 	}
+	next = slices.Insert(next, 0, output.Line{Text: "If your token may only look, leave the next step to an administrator."})
 	table := view.Branches(d.Branches, now, width)
 	if f.all {
 		table = view.Credentials(d.Credentials, now, width)

@@ -78,7 +78,7 @@ func (s *session) memoryStatusRows() []output.Row {
 	if level == "" || fsm.MemoryLevel(level) == fsm.MemoryOK {
 		return nil
 	}
-	return []output.Row{{Key: "Memory Budget", Value: level + " (see grove operator memory)"}}
+	return []output.Row{{Key: "Memory Budget", Value: level + " (an operator sees more with grove operator memory)"}}
 }
 
 // integerOf returns a JSON number, 0 for any other value.

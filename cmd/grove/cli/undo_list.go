@@ -26,13 +26,13 @@ func (f *undoListFlags) print(s *session) error {
 	}
 	if a.Data()["archive"] == false {
 		return process.Exit(2, errors.New("there is no undo, because this cluster has no archive: "+
-			"`grove operator archive enable` starts one for later requests"))
+			"an operator starts one for later requests with `grove operator archive enable`"))
 	}
 	return printDecoded(s.print, a, func(list wire.DestructiveRequests) error {
 		if list.Total == 0 {
 			return s.printLine("No destructive request was found.")
 		}
-		advice := "`grove undo ID` undoes a request."
+		advice := "To undo a request, run `grove undo ID`" + orAsk + "."
 		if len(list.Requests) < list.Total {
 			advice += fmt.Sprintf(" These are %d of %d; -search and -limit show others.", len(list.Requests), list.Total)
 		}

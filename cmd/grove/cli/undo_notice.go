@@ -41,12 +41,13 @@ func (s *session) printUndoNotices() {
 	for _, o := range offers[:min(len(offers), maxUndoNotices)] {
 		switch id := output.SingleLine(o.Request); o.State {
 		case wire.UndoAvailable:
-			s.warn("To undo this: %s", s.rootCommand("undo "+id))
+			s.warn("To undo this, an administrator of the cluster runs: %s", s.rootCommand("undo "+id))
 		case wire.UndoRestoreOnly:
-			s.warn("`grove undo` does not take this back: reverse it by hand, or restore the cluster. The ID of the request is %s", id)
+			s.warn("`grove undo` does not take this back: reverse it by hand, "+
+				"or ask an administrator to restore the cluster. The ID of the request is %s", id)
 		}
 	}
 	if more := len(offers) - maxUndoNotices; more > 0 {
-		s.warn("`grove undo` lists further requests (%d).", more)
+		s.warn("An administrator finds further requests (%d) with: %s", more, s.rootCommand("undo"))
 	}
 }
