@@ -86,14 +86,16 @@ type Child struct {
 	Metadata map[string]string `json:"custom_metadata"`
 	Name     string            `json:"-"`
 	Report   *Report           `json:"-"` // nil if it was not read
+
+	urgency int64 // of Report
 }
 
-// urgency is the percentage of the fullest limit if the child is near it, and otherwise 0.
-func (n Child) urgency() (percent int64) {
-	if n.Report == nil {
+// urgency is the percentage of the fullest limit if the namespace is near it, and otherwise 0.
+func (r *Report) urgency() (percent int64) {
+	if r == nil {
 		return 0
 	}
-	for _, g := range n.Report.Gauges() {
+	for _, g := range r.Gauges() {
 		if g.IsNear() {
 			percent = max(percent, g.Percent())
 		}
@@ -116,10 +118,11 @@ func ReadChildren(c *page.Context, withUsage bool) ([]Child, error) {
 	children := make([]Child, 0, len(listed))
 	for key, n := range listed {
 		n.Name, n.Report = strings.TrimSuffix(key, "/"), reports[key]
+		n.urgency = n.Report.urgency()
 		children = append(children, n)
 	}
 	slices.SortFunc(children, func(a, b Child) int {
-		return cmp.Or(cmp.Compare(b.urgency(), a.urgency()), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(b.urgency, a.urgency), cmp.Compare(a.Name, b.Name))
 	})
 	return children, nil
 }
