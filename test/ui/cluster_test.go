@@ -158,8 +158,8 @@ func TestPagesWithoutQuorum(t *testing.T) {
 		return regexp.MustCompile(`The loss of the zone .*east.* ends the quorum`).MatchString(u.get("/ui/").Body)
 	})
 
-	leader.sendSlowly(500 * time.Millisecond)
 	poll.Until(t, "the follower shows the leader's slow request", func() bool {
+		leader.sendSlowly(500 * time.Millisecond) // a busy node may start to read it too late to find it slow
 		page := u.get("/ui/").Body
 		return strings.Contains(page, `<td class="node"><bdi>grove1`) && !strings.Contains(page, "are missing")
 	})
