@@ -100,7 +100,7 @@ func TestSecretsInBrowser(t *testing.T) {
 	b.waitText("Move 2 secrets with 4 versions?")
 	b.audit("secret-move")
 	b.follow("#proceed")
-	b.follow("#names li:last-child a")
+	b.follow("#names tr:last-child a")
 	b.click("#show-all")
 	b.waitText("[U+202E]שלום")
 	b.audit("secret-hostile")

@@ -24,8 +24,9 @@ type folder struct {
 	At        location
 	Search    string
 	Names     []string
-	After     string // the name after which the next page starts, if there is one
-	Continued bool   // this is not the first page
+	Summaries map[string]*summary // of the secrets whose metadata the user may read
+	After     string              // the name after which the next page starts, if there is one
+	Continued bool                // this is not the first page
 
 	CanCreate, CanMove, CanErase bool
 
@@ -41,6 +42,9 @@ func showFolder(c *page.Context, at location) error {
 		f.Denied, f.Ruled = err, namedByRules(c, at)
 	default:
 		return err
+	}
+	if at.Versioned() && len(f.Names) > 0 {
+		f.Summaries = readSummaries(c, f)
 	}
 	f.CanCreate = catalog.CanCreate(c, at.route("data"))
 	if len(f.Names) > 0 { // one name stands for all; the dry run checks each
