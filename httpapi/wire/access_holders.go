@@ -50,7 +50,8 @@ type AccessHolder struct {
 	// ID is that of a group or an entity, the API path of a role or an offer, or an accessor.
 	ID           string        `json:"id"`
 	Name         string        `json:"name"`
-	Namespace    string        `json:"namespace"` // below that of the request
+	Label        string        `json:"label,omitempty"` // of a token
+	Namespace    string        `json:"namespace"`       // below that of the request
 	EntityID     string        `json:"entity_id"`
 	EntityName   string        `json:"entity_name"`
 	When         string        `json:"when"`
@@ -61,6 +62,20 @@ type AccessHolder struct {
 	Created time.Time `json:"created,omitzero"`
 	// LastUsed is the last use of a token, or the last login of an entity, as far as the cluster has stored it.
 	LastUsed time.Time `json:"last_used,omitzero"`
+}
+
+// PolicyCounts is the answer at AccessHoldersPath with the parameter "counts".
+type PolicyCounts struct {
+	Policies   map[string]*PolicyCount `json:"policies"`
+	Incomplete bool                    `json:"incomplete"`
+}
+
+// PolicyCount sums up the review of one policy.
+type PolicyCount struct {
+	Holders map[string]int `json:"holders"` // by kind
+	// Readable reports that the caller may read the policy. Only then is its Expiration set, if it has one.
+	Readable   bool      `json:"readable"`
+	Expiration time.Time `json:"expiration,omitzero"`
 }
 
 // AccessGrant is a policy that gives a holder its access.

@@ -38,6 +38,7 @@ func TestReviewInTheBrowser(t *testing.T) {
 	b.audit("readers")
 
 	b.open("/ui/policies")
+	b.waitText("1 group, 1 entity, 2 roles or users, 1 token")
 	b.follow(`#policy-dba a[href^="/ui/policies/holders"]`)
 	b.waitText("userpass:dave")
 	b.follow(".crumbs a:last-of-type")
@@ -56,6 +57,20 @@ func TestReviewNeedsItsPermissionAndSaysWhenItContinues(t *testing.T) {
 	viewer.get("/ui/secrets/readers?path=secret/data/prod/db").want(403, "sys/grove/access/holders").wantNo("dave")
 	viewer.get("/ui/policies").want(200, "dba").wantNo("/ui/policies/holders")
 	viewer.get("/ui/policies/holders?name=dba").want(403, "sys/grove/access/holders").wantNo("dave")
+
+	// The lists show the facts that this user may read.
+	s.api("PUT", "sys/policies/acl/brief", obj{"policy": "# nothing", "expiration": "2099-01-02T03:04:05Z"})
+	s.api("POST", "secret/data/prod/db's", obj{"data": obj{}})
+	s.api("DELETE", "secret/data/prod/db's", nil)
+	for _, u := range []*user{viewer, s.signIn(s.Root)} {
+		u.get("/ui/policies").want(200, "2099-01-02")
+		u.get("/ui/secrets?path=secret/prod/").want(200, ">Written<", ">deleted<")
+		u.get("/ui/secrets?path=secret/prod/&search=db").want(200, ">Written<", ">deleted<")
+	}
+	lister := s.signIn(s.tokenWithPolicy(`path "secret/*" { capabilities = ["list"] }
+		path "sys/policies/acl/*" { capabilities = ["list"] }`))
+	lister.get("/ui/policies").want(200, "brief").wantNo("2099-01-02")
+	lister.get("/ui/secrets?path=secret/prod/").want(200, "db's").wantNo(">Written<", ">deleted<")
 
 	const tokens = 210
 	for range tokens {

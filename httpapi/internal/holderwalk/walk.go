@@ -106,6 +106,9 @@ func (w *Walk) All(steps int, visit func(*Holder)) (complete bool) {
 	return w.run(Kinds)
 }
 
+// Stop ends the walk after the present holder, as if its steps were spent.
+func (w *Walk) Stop() { w.steps = 0 }
+
 // Page visits the holders of some kinds that follow a position, until the steps are spent or visit returns
 // false. The zero Position precedes all holders. Page returns the position for the next page, or nil.
 func (w *Walk) Page(kinds []string, after Position, steps int, visit func(*Holder) (more bool)) *Position {

@@ -225,13 +225,16 @@ func (r *review) addRules(to *access, home *holderwalk.Scope, l *login, rights *
 func (r *review) reviewedPolicy(key policyKey) reviewedPolicy {
 	p, known := r.policies[key]
 	if !known {
-		rq := r.rq
 		p.alone = r.scopes[len(r.scopes)-1].Reader.TokenACL(r.assumedToken(key.home, []string{key.name}, ""), key.anyCase)
-		path, anyCase := mountview.PolicyPath(rq, r.pathTo(key.home)+"sys/policies/acl/"+key.name)
-		p.readable = rq.Scope().TokenACL(&rq.Caller, anyCase).Allowed(acl.Request{Op: acl.Read, Path: path}).Allowed
+		p.readable = r.mayReadPolicy(key.home, key.name)
 		r.policies[key] = p
 	}
 	return p
+}
+
+func (r *review) mayReadPolicy(home *holderwalk.Scope, name string) bool {
+	path, anyCase := mountview.PolicyPath(r.rq, r.pathTo(home)+"sys/policies/acl/"+name)
+	return r.rq.Scope().TokenACL(&r.rq.Caller, anyCase).Allowed(acl.Request{Op: acl.Read, Path: path}).Allowed
 }
 
 // pathTo returns the path of a scope below the namespace of the request.

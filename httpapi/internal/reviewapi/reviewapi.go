@@ -27,7 +27,7 @@ const (
 var (
 	fields = engine.Fields{
 		"path": engine.Text, "capability": engine.Text, "policy": engine.Text, "kind": engine.Strings,
-		"limit": engine.Integer, "after": engine.Text,
+		"limit": engine.Integer, "after": engine.Text, "counts": engine.Boolean,
 	}
 	// Each page of tokens begins with a scan, so small pages would multiply the work of a review.
 	rowLimit = paging.Limit{Default: maxPageRows, Min: 1, Max: maxPageRows, Refuse: paging.Standard.Refuse}
@@ -37,7 +37,12 @@ var (
 // before the first request.
 func Routes(table func() []request.Route) []request.Route {
 	routes := mountview.NewTable(table)
-	list := func(rq *request.Context) (*wire.Response, error) { return listHolders(rq, routes) }
+	list := func(rq *request.Context) (*wire.Response, error) {
+		if rq.Fields.Boolean("counts") {
+			return countHolders(rq)
+		}
+		return listHolders(rq, routes)
+	}
 	return []request.Route{{
 		Path: wire.AccessHoldersPath, Entrance: request.BySudo, Workload: request.LargeList,
 		Ops: request.Ops{acl.Read: request.Query(fields, list).Strict()},

@@ -14,7 +14,6 @@ import (
 
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/explainapi"
-	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -116,19 +115,6 @@ func inactivePolicies(c *page.Context) map[string]bool {
 		set[name] = true
 	}
 	return set
-}
-
-func showList(c *page.Context) error {
-	names, err := c.List(listPath)
-	if err != nil {
-		return err
-	}
-	listing, can := catalog.NewListing(c, names), c.CanEach(needTester, needReview)
-	return c.Render(page.View{Template: "list", Title: "Policies", Found: listing.Matches > 0, Data: struct {
-		Listing                       catalog.Listing
-		Inactive                      map[string]bool
-		CanCreate, CanTest, CanReview bool
-	}{listing, inactivePolicies(c), catalog.CanCreate(c, listPath), can[0], can[1]}})
 }
 
 // deletion is the data of delete.html.
