@@ -31,6 +31,7 @@ type holdingsData struct {
 type treeRow struct {
 	Accessor    token.Accessor `json:"accessor"`
 	DisplayName string         `json:"display_name"`
+	Label       string         `json:"label"`
 	Path        string         `json:"path"`
 	ExpireTime  *time.Time     `json:"expire_time"`
 	Tokens      uint64         `json:"tokens"`
@@ -67,7 +68,7 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, stored := newHoldingsData(rq.Clock().Calendar(), &held), false
+	d, stored := newHoldingsData(rq, &held), false
 	rq.Scope().View(func(v fsm.ScopeView) {
 		var e identity.Entity
 		if e, stored = v.Identities().OfToken(id.String()); !stored {
@@ -81,14 +82,16 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	return wire.System(rq.Names().Shown(d)), nil
 }
 
-func newHoldingsData(calendar token.Calendar, h *fsm.Holdings) *holdingsData {
+func newHoldingsData(rq *request.Context, h *fsm.Holdings) *holdingsData {
+	calendar := rq.Clock().Calendar()
 	d := &holdingsData{
 		Tokens: h.Trees.Tokens, ByPath: h.ByPath, Trees: h.Trees.Trees, Leases: h.Leases, LargestTrees: []treeRow{},
 		FirstLeases: []leaseRow{},
 	}
 	for _, b := range h.Trees.Branches {
+		label := wire.NewTokenData(calendar, &b.Record, "", rq.State.Now).Label(rq.Node.OwnerLabel(&b.Record))
 		d.LargestTrees = append(d.LargestTrees, treeRow{
-			b.Record.Accessor, b.Record.DisplayName, b.Record.Path, wire.TimeOrNull(calendar, b.End), b.Tokens,
+			b.Record.Accessor, b.Record.DisplayName, label, b.Record.Path, wire.TimeOrNull(calendar, b.End), b.Tokens,
 		})
 	}
 	for _, l := range h.FirstLeases {

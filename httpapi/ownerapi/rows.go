@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -13,6 +14,7 @@ import (
 type entityRow struct {
 	ID        string     `json:"id"`
 	Name      string     `json:"name"`
+	Label     string     `json:"label"`
 	Disabled  bool       `json:"disabled"`
 	Implicit  bool       `json:"implicit"`
 	LastLogin *time.Time `json:"last_login_time"`
@@ -56,7 +58,8 @@ func readMountPaths(v fsm.ScopeView) mountPaths {
 
 func (p mountPaths) entityRow(v fsm.ScopeView, e *identity.Entity) entityRow {
 	row := entityRow{
-		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit,
+		ID: e.ID.String(), Name: e.Name, Label: request.EntityLabel(e, v.MountTable().ByAccessor),
+		Disabled: e.Disabled, Implicit: e.Implicit,
 		LastLogin: wire.TimeOrNull(v.Calendar(), e.LastLogin),
 		Policies:  wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{}, Merged: e.Merged.Strings(),
 	}

@@ -78,3 +78,6 @@ func (rt *Route) entrance() Entrance {
 
 // Has reports whether the route has that workload. rt may be nil.
 func (rt *Route) Has(w Workload) bool { return rt != nil && rt.Workload == w }
+
+// EnteredBySudo reports whether the route of the request needs sudo.
+func (rq *Context) EnteredBySudo() bool { return rq.Auth.route.Enters(BySudo) }

@@ -6,8 +6,12 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 var issuerFilterFeature = Feature{Name: "a filter on issuer", Since: fsm.CreatorVersion}
@@ -21,6 +25,39 @@ func (s ScopeReader) Owner(entity string) (o fsm.Owner) {
 		s.View(func(v fsm.ScopeView) { o = v.Owner(entity) })
 	}
 	return o
+}
+
+// EntityLabel returns the wire.EntityLabel of an entity, or "" if the ID stands for no stored one.
+func (s ScopeReader) EntityLabel(entity string) (label string) {
+	if entity != "" {
+		s.View(func(v fsm.ScopeView) {
+			e, _ := v.Identities().OfToken(entity)
+			label = EntityLabel(&e, v.MountTable().ByAccessor)
+		})
+	}
+	return label
+}
+
+// OwnerLabel returns the label of a token's entity in the namespace of that token.
+func (n *Node) OwnerLabel(rec *token.Record) string {
+	return n.homeOf(rec).EntityLabel(rec.Login.Entity)
+}
+
+// EntityLabel returns the wire.EntityLabel of a stored entity.
+func EntityLabel(e *identity.Entity, findMount func(accessor string) (mount.Mount, bool)) string {
+	name := namespace.NameOf(e.Name)
+	if !wire.IsGeneratedEntityName(name) {
+		return name
+	}
+	var aliases []wire.Alias
+	for a := range e.Aliases.All {
+		mt, _ := findMount(a.Mount)
+		aliases = append(aliases, wire.Alias{
+			Name: a.Name, MountAccessor: a.Mount, MountPath: namespace.NameOf(mt.Path), MountType: mt.Type,
+			Metadata: a.Metadata.Map(),
+		})
+	}
+	return wire.EntityLabel(name, aliases)
 }
 
 // FindEntity resolves an ID, a name, or METHOD:NAME for an alias. METHOD is the path of a login method, with

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
+	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -144,7 +145,7 @@ func readOwnForest(rq *request.Context) (*wire.Response, error) {
 		branches = append(branches, wire.Subtree{
 			Accessor: d.Accessor, Children: t.children, CreationTime: d.CreationTime, DisplayName: d.DisplayName,
 			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies,
-			Tokens: uint64(t.size), FullName: d.FullName,
+			Tokens: uint64(t.size), FullName: d.FullName, Label: d.Label(tokenrow.OwnerLabel(rq, &rec)),
 		})
 	}
 	return wire.System(map[string]any{

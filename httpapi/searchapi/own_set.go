@@ -152,7 +152,7 @@ func (s *ownSet) rows(tokens []*ownToken) []tokenrow.Row {
 		if t.End != t.record.Deadline {
 			listed.EarlierEnd = t.End
 		}
-		rows[i] = tokenrow.List(s.rq, []fsm.ListedToken{listed})[0]
+		rows[i] = tokenrow.ListWithOwners(s.rq, []fsm.ListedToken{listed})[0]
 		rows[i].Budget, rows[i].Counts = wire.NewBudget(status.Budgets), countsOf(s.rq, &t.record)
 	}
 	return rows

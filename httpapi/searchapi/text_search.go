@@ -3,6 +3,8 @@ package searchapi
 import (
 	"regexp"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -23,10 +25,28 @@ func startSearch(rq *request.Context, q *forest.Query) (*fsm.Search, error) {
 		return nil, err
 	}
 	s, err := rq.Selection().Search()
-	if err == nil {
-		q.Text = s.TextSearch(text)
+	if err != nil {
+		return nil, err
 	}
-	return s, err
+	q.Text = s.TextSearch(text)
+	if text != nil && strings.Contains(rq.Fields.Text("search"), ":") {
+		searchOwnerLabels(rq.Scope(), q.Text)
+	}
+	return s, nil
+}
+
+// searchOwnerLabels makes a search find an owner as METHOD:NAME, which is how lists show it.
+func searchOwnerLabels(scope request.ScopeReader, search *forest.TextSearch) {
+	var known sync.Map // entity ID → filter.WordSet
+	inName := search.InOwner
+	search.InOwner = func(entity string) filter.WordSet {
+		words, ok := known.Load(entity)
+		if !ok {
+			words = inName(entity) | search.Text.In(scope.EntityLabel(entity))
+			known.Store(entity, words)
+		}
+		return words.(filter.WordSet)
+	}
 }
 
 // decodeText returns the field "search", nil if it is blank. It refuses the value of a token, also

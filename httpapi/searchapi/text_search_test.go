@@ -126,7 +126,7 @@ func TestTreesAreListedLargestFirst(t *testing.T) {
 	s.Get(rootID, trees+"limit=2").Is("data.count", 17).Is("data.trees", obj{"count": 6, "tokens": 17, "singles": 4, "groups": arr{
 		obj{"name": "auth/staff/login", "tokens": 2}, obj{"name": "auth/token/root", "tokens": 1}, obj{"name": "auth/vpn/login", "tokens": 1},
 	}})
-	s.Get(rootID, trees+"limit=2&group_by=owner").Is("data.trees.groups", arr{obj{"name": "bob", "entity_id": kept, "tokens": 3}, obj{"name": "", "tokens": 1}})
+	s.Get(rootID, trees+"limit=2&group_by=owner").Is("data.trees.groups", arr{obj{"name": "bob", "label": "bob", "entity_id": kept, "tokens": 3}, obj{"name": "", "tokens": 1}})
 	s.Get(rootID, "sys/grove/tokens?single=true").Is("data.count", 4)
 	for query, want := range map[string]string{
 		trees + "sort=path": "sorted by size", trees + "depth=4": "0 to 3", trees + "offset=-1": "to skip",

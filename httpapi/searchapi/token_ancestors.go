@@ -29,7 +29,7 @@ func readLineage(rq *request.Context) (*wire.Response, error) {
 		return nil, errUnknownAccessor
 	}
 	var rows []lineageRow
-	for _, row := range tokenrow.List(rq, tokens) {
+	for _, row := range tokenrow.ListWithOwners(rq, tokens) {
 		rows = append(rows, lineageRow{Row: row})
 	}
 	rows[0].Limits = rq.Node.ShownLimits(&tokens[0].Record)
@@ -65,7 +65,7 @@ func scanLineage(rq *request.Context, limit int) ([]tokenrow.Row, error) {
 	if len(tokens) == 0 {
 		return nil, errUnknownAccessor
 	}
-	return tokenrow.List(rq, tokens), nil
+	return tokenrow.ListWithOwners(rq, tokens), nil
 }
 
 func readToken(rq *request.Context) (*wire.Response, error) {

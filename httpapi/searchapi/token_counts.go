@@ -41,7 +41,7 @@ func inBudget(rq *request.Context, rec *token.Record, id token.BudgetID) (inside
 
 // listRows returns the rows of a search, with the present counts, rotations and names of owners.
 func listRows(rq *request.Context, tokens []fsm.ListedToken) []tokenrow.Row {
-	rows := tokenrow.List(rq, tokens)
+	rows := tokenrow.ListWithOwners(rq, tokens)
 	for i := range rows {
 		rows[i].Owner, rows[i].Counts = ownerName(rq, rows[i].EntityID), countsOf(rq, &tokens[i].Record)
 		rq.KeyResolver().ShowRotation(rows[i].TokenData, rq.State.Rotations.Of(tokens[i].Record.Hash))

@@ -32,6 +32,7 @@ type treeSummary struct {
 type tokenGroup struct {
 	Name     string `json:"name"`
 	EntityID string `json:"entity_id,omitempty"`
+	Label    string `json:"label,omitempty"` // of an owner
 	Tokens   uint64 `json:"tokens"`
 }
 
@@ -101,6 +102,7 @@ func summarizeTrees(rq *request.Context, o *fsm.Outline, groupBy filter.Field) t
 		group := tokenGroup{Name: rq.Names().Show(g.Name), Tokens: g.Tokens}
 		if groupBy == filter.Owner {
 			group.Name, group.EntityID = ownerName(rq, g.Name), g.Name
+			group.Label = rq.Scope().EntityLabel(g.Name)
 		}
 		summary.Groups = append(summary.Groups, group)
 	}

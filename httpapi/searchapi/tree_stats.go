@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
+	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -50,7 +51,7 @@ func readForest(rq *request.Context) (*wire.Response, error) {
 		accessors[b.Record.Hash] = rec.Accessor
 		branches[i] = wire.Subtree{
 			Accessor: rec.Accessor, Children: b.Children, CreationTime: rec.CreationTime, DisplayName: rec.DisplayName,
-			ExpireTime: rec.ExpireTime, FullName: rec.FullName,
+			ExpireTime: rec.ExpireTime, FullName: rec.FullName, Label: rec.Label(tokenrow.OwnerLabel(rq, &b.Record)),
 			Parent: accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
 			NamespacePath: rq.Names().PathOf(b.Record.Namespace()),
 		}

@@ -1,11 +1,13 @@
 package sysapi
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
@@ -54,7 +56,22 @@ func readPolicyHolders(rq *request.Context) (*wire.Response, error) {
 	for _, list := range []*wire.CountedNames{&u.Groups, &u.Entities, &u.Members, &u.Roles} {
 		list.Names = wire.OrEmpty(slices.Sorted(slices.Values(list.Names)))
 	}
+	labelEntities(rq.Scope(), &u.Entities)
+	labelEntities(rq.Scope(), &u.Members)
 	return wire.System(&u.PolicyHolders), nil
+}
+
+// labelEntities sets the labels of a list of entities, unless all have chosen names.
+func labelEntities(scope request.ScopeReader, list *wire.CountedNames) {
+	if !slices.ContainsFunc(list.Names, wire.IsGeneratedEntityName) {
+		return
+	}
+	for _, name := range list.Names {
+		scope.View(func(v fsm.ScopeView) {
+			e, _ := v.Identities().EntityByName(name)
+			list.Labels = append(list.Labels, cmp.Or(request.EntityLabel(&e, v.MountTable().ByAccessor), name))
+		})
+	}
 }
 
 // adviseOfPolicyUsage warns if the deleted policy is still assigned.

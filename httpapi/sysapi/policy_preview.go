@@ -202,6 +202,7 @@ func (p *policyEffects) list(withNames, withAccessors bool) []wire.PolicyEffect 
 	all := []wire.PolicyEffect{}
 	for _, e := range p.found {
 		finish(withNames, &e.Entities, &e.Groups, &e.Roles)
+		labelEntities(p.scope, &e.Entities)
 		finish(withAccessors, &e.Tokens)
 		all = append(all, e.PolicyEffect)
 	}

@@ -53,7 +53,8 @@ type AccessRequest struct {
 type AccessParty struct {
 	EntityID   string    `json:"entity_id"`
 	EntityName string    `json:"entity_name"`
-	Name       string    `json:"name"` // the display name of the login
+	Name       string    `json:"name"`  // the display name of the login
+	Label      string    `json:"label"` // see EntityLabel
 	Time       time.Time `json:"time"`
 	Reason     string    `json:"reason,omitempty"`
 }

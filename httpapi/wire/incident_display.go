@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // CountsText returns numbers of credentials as a phrase, such as "3 tokens, 1 secret ID".
@@ -47,8 +49,15 @@ func (s *IncidentSource) SuggestName(now time.Time) string {
 
 // Label names the first credential of a branch for people.
 func (c CredentialNames) Label() string {
+	isToken := c.Kind == token.LoginStep || c.Kind == token.TokenStep
+	if isToken && c.DisplayName != "" {
+		return (&TokenData{DisplayName: c.DisplayName, Path: c.Path}).Label(c.OwnerLabel)
+	}
 	return cmp.Or(c.DisplayName, c.Name, "("+string(c.Kind)+", not stored)")
 }
+
+// ShownOwner names the owner for people, or is "" if there is none.
+func (c CredentialNames) ShownOwner() string { return cmp.Or(c.OwnerLabel, c.OwnerAlias, c.Owner) }
 
 // NestBranches puts each branch behind its parent, and otherwise keeps the order.
 func NestBranches(branches []Branch) []Branch {

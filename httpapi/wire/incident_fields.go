@@ -73,6 +73,8 @@ type CredentialNames struct {
 	Created     time.Time `json:"created,omitzero"`
 	// OwnerAlias names the owner as METHOD:NAME if nobody has named its entity.
 	OwnerAlias string `json:"owner_alias,omitempty"`
+	// OwnerLabel is the EntityLabel of the owner. Unlike OwnerAlias, a request may not accept it.
+	OwnerLabel string `json:"owner_label,omitempty"`
 }
 
 // Credential is a descendant of a source.

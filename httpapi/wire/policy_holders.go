@@ -15,6 +15,8 @@ type PolicyHolders struct {
 type CountedNames struct {
 	Count uint64   `json:"count"`
 	Names []string `json:"names"`
+	// Labels has the EntityLabel for each of the Names, if they are entities and one has a generated name.
+	Labels []string `json:"labels,omitempty"`
 }
 
 const maxCountedNames = 1000
@@ -24,4 +26,12 @@ func (c *CountedNames) Add(name string) {
 	if c.Count++; len(c.Names) < maxCountedNames {
 		c.Names = append(c.Names, name)
 	}
+}
+
+// Shown returns the names for people.
+func (c CountedNames) Shown() []string {
+	if c.Labels != nil {
+		return c.Labels
+	}
+	return c.Names
 }

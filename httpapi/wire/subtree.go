@@ -14,6 +14,7 @@ type Subtree struct {
 	DisplayName   string         `json:"display_name"`
 	ExpireTime    *time.Time     `json:"expire_time"`
 	FullName      string         `json:"full_name,omitempty"`
+	Label         string         `json:"label"`
 	NamespacePath string         `json:"namespace_path,omitempty"`
 	Parent        token.Accessor `json:"parent"` // "" at the top of a listed tree
 	Path          string         `json:"path"`

@@ -56,7 +56,7 @@ func TestAskApproveAndCollectInTheBrowser(t *testing.T) {
 	amy.waitText("0 of 1 approval")
 
 	bob.open(evaluate[string](amy, "location.pathname"))
-	for _, text := range []string{"production for 30m", "userpass-amy", "dba", "<b>orders</b>", `<img src=x`, "[U+202E]", "root"} {
+	for _, text := range []string{"production for 30m", "userpass:amy", "dba", "<b>orders</b>", `<img src=x`, "[U+202E]", "root"} {
 		bob.waitText(text)
 	}
 	bob.waitFor(`!document.querySelector("main :is(img, b)") && document.querySelector("#to-approve .notice.warn")`)
@@ -66,7 +66,7 @@ func TestAskApproveAndCollectInTheBrowser(t *testing.T) {
 	bob.follow(`button[value="approve"]`)
 	bob.waitText("You have approved")
 
-	amy.waitText("userpass-bob") // by a live update
+	amy.waitText("userpass:bob") // by a live update
 	amy.audit("approvals-collect")
 	amy.follow(`button[value="session"]`)
 	amy.waitText("has the approved access for 30m")
@@ -91,7 +91,7 @@ func TestApprovalsPageInANamespace(t *testing.T) {
 	bob.post(denied+"/decide", decision("")).want(400, "Choose Approve or Deny")
 	bob.post(denied+"/decide", decision("deny")).want(200, "You have denied")
 	bob.get(denied).want(404, "Ask for access")
-	if body := amy.get(denied).want(200, "userpass-bob", "<i>too late</i>").Body; strings.Contains(body, "<i>") {
+	if body := amy.get(denied).want(200, "userpass:bob", "<i>too late</i>").Body; strings.Contains(body, "<i>") {
 		t.Error("the reason of a denial is markup, want text")
 	}
 	amy.post(amy.askForProduction("second")+"/withdraw", nil).want(200, "You have withdrawn").wantNo("second")

@@ -123,5 +123,5 @@ func TestSelfEnrollmentAfterOIDC(t *testing.T) {
 	b.enterPasscode(app.WrongCode(time.Now()))
 	b.waitText("passcode is wrong")
 	b.enterPasscode(app.Code(time.Now()))
-	b.waitText("sso-" + oidctest.Username)
+	b.waitText("sso:" + oidctest.Username)
 }

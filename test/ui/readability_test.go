@@ -23,8 +23,15 @@ func TestPagesNamePeople(t *testing.T) {
 	s.signIn(login.Text("auth", "client_token")).get("/ui/tokens/self").want(200, "userpass:ops", "on-call")
 
 	viewer := s.signIn(s.tokenWithPolicy(`path "sys/grove/tokens*" { capabilities = ["read", "sudo"] }`))
-	viewer.get(token).want(200, entity).wantNo("userpass:ops", "on-call")
-	viewer.get("/ui/tokens").want(200).wantNo("userpass:ops")
+	viewer.get(token).want(200, "userpass:ops").wantNo("on-call")
+	s.api("POST", "sys/auth/approle", obj{"type": "approle"})
+	s.api("POST", "auth/approle/role/billing", obj{"role_id": "the-role-id", "secret_id_bound_cidrs": "127.0.0.1/32", "bind_secret_id": false})
+	s.api("POST", "auth/approle/login", obj{"role_id": "the-role-id"})
+	viewer.get("/ui/tokens").want(200, ">userpass:ops<", ">approle:billing<").wantNo(">entity_", "the-role-id")
+	viewer.get("/ui/tokens?search=approle:billing").want(200, ">approle:billing<").wantNo(">userpass:ops<")
+	root.post("/ui/policies/new", url.Values{"name": {"on-call"}, "policy": {`path "a" { capabilities = ["read"] }`}}).
+		want(200, ">userpass:ops<").wantNo(">entity_")
+	root.get("/ui/entities").want(200, ">approle:billing<").wantNo(">entity_")
 
 	for range 8 { // with fewer trees, the page draws them and lists no owners
 		s.api("POST", "auth/token/create-orphan", obj{})
@@ -41,6 +48,11 @@ func TestPagesNamePeople(t *testing.T) {
 		b.open(path)
 		b.audit("named-" + name)
 	}
+
+	s.api("POST", "identity/entity/id/"+entity, obj{"name": "Olga"})
+	own := s.signIn(login.Text("auth", "client_token"))
+	own.get("/ui/tokens/self").want(200, ">Olga<").wantNo("userpass:ops")
+	root.get("/ui/tokens").want(200, ">Olga<").wantNo("userpass:ops")
 }
 
 func TestCertificatesListACAOnceAndKeepTheirColumns(t *testing.T) {

@@ -74,7 +74,7 @@ func TestSignInWithPassword(t *testing.T) {
 	u.post(form, url.Values{"username": {"amy"}}).want(400, "Password is required")
 	u.post(form, url.Values{"username": {"../users/amy"}, "password": {"x"}}).want(400, "not a valid name")
 	u.post(form, url.Values{"username": {"amy"}, "password": {"wrong-secret"}}).want(400, "invalid username or password", `value="amy"`).wantNo("wrong-secret")
-	u.post(form, amy).want(200, "eu-amy")
+	u.post(form, amy).want(200, "staff/eu:amy")
 	u.post("/ui/sign-out", nil).want(200, "is revoked")
 	if tokens := s.api("GET", "sys/grove/tokens", nil).Raw; strings.Contains(tokens, "eu-amy") {
 		t.Errorf("the token outlives its session: %s", tokens)
@@ -92,7 +92,7 @@ func TestSignInWithLDAP(t *testing.T) {
 	s.api("POST", "auth/ldap/groups/devs", obj{"policies": "developer"})
 	u := s.visit()
 	u.post("/ui/sign-in?with=ldap", url.Values{"username": {"amy"}, "password": {"guess"}}).want(400, "failed to bind")
-	u.post("/ui/sign-in?with=ldap", url.Values{"username": {"amy"}, "password": {"amy-pw"}}).want(200, "ldap-amy", "developer")
+	u.post("/ui/sign-in?with=ldap", url.Values{"username": {"amy"}, "password": {"amy-pw"}}).want(200, "ldap:amy", "developer")
 }
 
 func TestSignInWithAppRole(t *testing.T) {
@@ -115,7 +115,7 @@ func TestSignInWithJWT(t *testing.T) {
 	}
 	u, foreign := s.visit(), jwtFor("other")
 	u.post("/ui/sign-in?with=jwt", url.Values{"jwt": {foreign}}).want(400, "audience").wantNo(foreign)
-	u.post("/ui/sign-in?with=jwt", url.Values{"jwt": {jwtFor("grove")}}).want(200, "jwt-amy")
+	u.post("/ui/sign-in?with=jwt", url.Values{"jwt": {jwtFor("grove")}}).want(200, "jwt:amy")
 }
 
 func TestSignInWithGitHub(t *testing.T) {
@@ -126,7 +126,7 @@ func TestSignInWithGitHub(t *testing.T) {
 	s.api("POST", "auth/github/config", obj{"organization": "acme", "base_url": github.URL})
 	u := s.visit()
 	u.post("/ui/sign-in?with=github", url.Values{"token": {"wrong-secret"}}).wantNo("wrong-secret", "Sign out")
-	u.post("/ui/sign-in?with=github", url.Values{"token": {"token-of-amy"}}).want(200, "github-amy")
+	u.post("/ui/sign-in?with=github", url.Values{"token": {"token-of-amy"}}).want(200, "github:amy")
 }
 
 // startWithTLS runs a node with a second listener, whose certificate comes from ca.
@@ -188,7 +188,7 @@ func TestSignInWithOIDC(t *testing.T) {
 		b.fill("#username", oidctest.Username)
 		b.fill("#password", oidctest.Password)
 		b.click("button[type=submit]")
-		b.waitText("sso-" + oidctest.Username)
+		b.waitText("sso:" + oidctest.Username)
 		if mode == "query" {
 			b.audit("cluster-without-permissions")
 			b.follow("#sign-out")
@@ -240,7 +240,7 @@ func TestSignInWithOIDCOfANamespace(t *testing.T) {
 		b.fill("#username", oidctest.Username)
 		b.fill("#password", oidctest.Password)
 		b.click("button[type=submit]")
-		b.waitText("sso-" + oidctest.Username)
+		b.waitText("sso:" + oidctest.Username)
 		b.follow("#sign-out")
 	}
 }
@@ -263,7 +263,7 @@ func TestSignInWithTheRedirectURIOfVault(t *testing.T) {
 		b.fill("#username", oidctest.Username)
 		b.fill("#password", oidctest.Password)
 		b.click("button[type=submit]")
-		b.waitText("sso-" + oidctest.Username)
+		b.waitText("sso:" + oidctest.Username)
 		b.follow("#sign-out")
 	}
 }

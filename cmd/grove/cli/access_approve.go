@@ -109,11 +109,11 @@ func requestState(r *wire.AccessRequest) string {
 	return r.State
 }
 
-// partyNames names people by their logins, on one line.
+// partyNames names people on one line.
 func partyNames(parties ...wire.AccessParty) string {
 	names := make([]string, len(parties))
 	for i, p := range parties {
-		names[i] = output.SingleLine(cmp.Or(p.Name, p.EntityName, p.EntityID))
+		names[i] = output.SingleLine(cmp.Or(p.Label, p.Name, p.EntityName, p.EntityID))
 	}
 	return strings.Join(names, " and ")
 }

@@ -140,7 +140,7 @@ func describeHolder(h *wire.AccessHolder) string {
 	case wire.HolderEntity, wire.HolderGroup:
 		return h.Namespace + h.Name
 	case wire.HolderToken:
-		return h.ID + " (" + h.Namespace + cmp.Or(h.EntityName, h.Name) + ")"
+		return h.ID + " (" + h.Namespace + cmp.Or(h.EntityName, h.Label, h.Name) + ")"
 	}
 	return h.Namespace + h.ID
 }

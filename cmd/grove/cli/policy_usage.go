@@ -149,7 +149,7 @@ func (r *policyUsageReport) holderTable() *titledTable {
 	const shownNames = 8
 	t, h := newTitledTable("Holders", "Kind,Count,Names"), &r.Holders
 	add := func(kind string, list wire.CountedNames) {
-		names := strings.Join(list.Names[:min(len(list.Names), shownNames)], ", ")
+		names := strings.Join(list.Shown()[:min(len(list.Names), shownNames)], ", ")
 		if len(list.Names) > shownNames {
 			names += ", …"
 		}

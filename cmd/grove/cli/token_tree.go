@@ -34,6 +34,7 @@ type branch struct {
 	Children    int64
 	DisplayName string     `json:"display_name"`
 	FullName    string     `json:"full_name"`
+	Label       string     // "" from an earlier release
 	ExpireTime  *time.Time `json:"expire_time"`
 	Parent      string     // the parent's accessor; "" if the parent is not listed
 	Path        string
@@ -41,7 +42,7 @@ type branch struct {
 	subBranches []*branch // listed children
 }
 
-func (b *branch) name() string { return cmp.Or(b.FullName, b.DisplayName) }
+func (b *branch) name() string { return cmp.Or(b.Label, b.FullName, b.DisplayName) }
 
 // treeFlags are the flags of `grove token tree`.
 type treeFlags struct {

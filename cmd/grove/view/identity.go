@@ -25,6 +25,7 @@ func (a Alias) String() string {
 // Entity is an entity in a list or a report.
 type Entity struct {
 	ID, Name  string
+	Label     string // "" from an earlier release
 	Disabled  bool
 	LastLogin time.Time `json:"last_login_time"`
 	Policies  []string
@@ -54,7 +55,7 @@ func Entities(entities []Entity, now time.Time, width int) []output.Line {
 			state = "disabled"
 		}
 		rows[i] = []string{
-			e.Name, e.aliases(), state, relativeTime(e.LastLogin, now, "never"), e.policies(), e.ID,
+			cmp.Or(e.Label, e.Name), e.aliases(), state, relativeTime(e.LastLogin, now, "never"), e.policies(), e.ID,
 		}
 	}
 	return output.FitTable(width, []string{"Name", "Aliases", "State", "Last Login", "Policies", "ID"}, rows)
@@ -88,6 +89,7 @@ type Holdings struct {
 	ByPath                map[string]int64 `json:"by_path"`
 	LargestTrees          []struct {
 		Token
+		Label  string
 		Tokens int64
 	} `json:"largest_trees"`
 	FirstLeases []struct {
@@ -104,9 +106,9 @@ func (h *Holdings) Tables(now time.Time, width int) []output.Line {
 
 func (h *Holdings) entityLines(now time.Time) []output.Line {
 	e := &h.Entity
-	title := output.Line{Text: cmp.Or(e.Name, "(no stored entity)"), Style: output.Bold}
+	title := output.Line{Text: cmp.Or(e.Label, e.Name, "(no stored entity)"), Style: output.Bold}
 	if e.Disabled {
-		title = output.Line{Text: e.Name + " (disabled)", Style: output.Yellow}
+		title = output.Line{Text: title.Text + " (disabled)", Style: output.Yellow}
 	}
 	return []output.Line{
 		title,
@@ -123,7 +125,7 @@ func (h *Holdings) treeTable(now time.Time, width int) []output.Line {
 	var rows [][]string
 	for _, t := range h.LargestTrees {
 		rows = append(rows, []string{
-			t.Accessor, fmt.Sprint(t.Tokens), t.DisplayName, relativeTime(t.ExpireTime, now, "never"), t.Path,
+			t.Accessor, fmt.Sprint(t.Tokens), cmp.Or(t.Label, t.DisplayName), relativeTime(t.ExpireTime, now, "never"), t.Path,
 		})
 	}
 	return sampleTable(width, []string{"Tree", "Tokens", "Name", "Expires", "Path"}, rows, h.Trees)

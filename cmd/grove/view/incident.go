@@ -56,7 +56,7 @@ func Branches(branches []wire.Branch, now time.Time, width int) []output.Line {
 		}
 		rows = append(rows, []string{
 			id, fmt.Sprint(b.Credentials), output.Truncate(b.Label(), 40), relativeTime(b.Created, now, "n/a"), b.Path,
-			cmp.Or(b.OwnerAlias, b.Owner, "n/a"),
+			cmp.Or(b.ShownOwner(), "n/a"),
 		})
 	}
 	lines := output.FitTable(width, []string{"Branch", "Size", "Name", "Created", "Path", "Owner"}, rows)
@@ -75,7 +75,7 @@ func Credentials(credentials []wire.Credential, now time.Time, width int) []outp
 	for _, c := range credentials {
 		rows = append(rows, []string{
 			c.ID.String(), string(c.Kind), cmp.Or(c.DisplayName, "n/a"), relativeTime(c.Created, now, "n/a"),
-			Expiry(c.Expires, now), c.Path, cmp.Or(c.OwnerAlias, c.Owner, "n/a"), c.Name,
+			Expiry(c.Expires, now), c.Path, cmp.Or(c.ShownOwner(), "n/a"), c.Name,
 		})
 	}
 	heads := []string{"Branch", "Kind", "Name", "Created", "Expires", "Path", "Owner", "Accessor or ID"}

@@ -58,7 +58,7 @@ func PolicyPreview(p *wire.PolicyPreview) (lines []output.Line) {
 }
 
 func holderNames(c wire.CountedNames) string {
-	shown := c.Names[:min(len(c.Names), maxHolderNames)]
+	shown := c.Shown()[:min(len(c.Names), maxHolderNames)]
 	switch more := c.Count - uint64(len(shown)); {
 	case len(shown) == 0:
 		return ""

@@ -20,6 +20,8 @@ type Token struct {
 	DisplayName string `json:"display_name"`
 	FullName    string `json:"full_name"`
 	KeyHint     string `json:"key_hint"`
+	OwnerLabel  string `json:"owner_label"`
+	Role        string
 	Path        string
 	Namespace   string `json:"namespace_path"`
 	Policies    []string
@@ -30,6 +32,14 @@ type Token struct {
 	Locks       []string
 	Limits      *wire.Limits
 	Counts      map[string]int64
+}
+
+func (t *Token) label() string {
+	d := wire.TokenData{DisplayName: t.DisplayName, FullName: t.FullName, Path: t.Path, Role: t.Role, Meta: map[string]string{}}
+	for key, value := range t.Meta {
+		d.Meta[key], _ = value.(string)
+	}
+	return d.Label(t.OwnerLabel)
 }
 
 // Tokens returns a table of tokens.
@@ -52,7 +62,7 @@ var countColumns = []struct {
 func TokensWithCounts(tokens []Token, query string, now time.Time, width int) []output.Line {
 	rows := make([][]string, len(tokens))
 	for i, t := range tokens {
-		if t.DisplayName = cmp.Or(t.FullName, t.DisplayName); len(t.Locks) > 0 {
+		if t.DisplayName = t.label(); len(t.Locks) > 0 {
 			t.DisplayName = "(locked) " + t.DisplayName
 		}
 		rows[i] = []string{

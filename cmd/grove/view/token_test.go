@@ -17,6 +17,7 @@ func TestTableShowsTheCountsThatTokensHave(t *testing.T) {
 	}{
 		{plain, "budget_left", "Name Expires Last Used Metadata", "a token never n/a n/a"},
 		{Token{Accessor: "c", DisplayName: "consent-agent", Scope: []string{"a", "b"}}, "", "Last Used Scope Metadata", "c consent-agent never n/a a,b n/a"},
+		{Token{Accessor: "d", DisplayName: "approle", Path: "auth/approle/login", OwnerLabel: "approle:ci"}, "", "Name", "d approle:ci never n/a n/a auth/approle/login"},
 		{key, "", "Last Used Budget Used Budget Left Month (Approx.) Metadata", "b token-Köln never n/a 80% 2 8 n/a"},
 		{key, "-refused_today", "Name Refused Today Expires", "b token-Köln 3 never n/a 80% 2 8 n/a"},
 	} {

@@ -144,5 +144,6 @@ objects:
       entity_id: (string) The ID of the entity.
       entity_name: (string) Its name.
       name: (string) The display name of the login.
+      label: (string) The person's [name in lists](../ui.md#names).
       time: (time) The time of the step.
       reason: (string; optional) The reason for a denial.

@@ -60,6 +60,7 @@ objects:
       path: (string) The path of the request that has made it.
       owner: (string) The name of the nearest entity in its origin, or the ID of a deleted one.
       owner_alias: (string; optional) An account of that entity as `METHOD:NAME`, if nobody has named it.
+      owner_label: (string; optional) The [name in lists](../ui.md#names) of that entity.
       created: (time; optional) The time of its creation.
   - name: descendant
     summary: A credential that descends from a source.

@@ -101,6 +101,7 @@ objects:
     fields:
       id: (string) The ID of the entity.
       name: (string) Its name.
+      label: (string) Its [name in lists](../ui.md#names).
       disabled: (boolean) Whether its tokens and logins are refused.
       implicit: (boolean) Whether a login has created it, and no operator has changed it since.
       last_login_time: (time or null) The time of its last login.
@@ -134,6 +135,7 @@ objects:
     fields:
       accessor: (string) The accessor of the token.
       display_name: (string) Its display name.
+      label: (string) Its [name in lists](../ui.md#names).
       path: (string) Its source path.
       expire_time: (time or null) The time at which it ends.
       tokens: (integer) The number of tokens in the tree, including this one.

@@ -77,6 +77,7 @@ routes:
       identity_tokens: (integer) The number of further tokens whose entity has the policy, itself or through a group.
       groups: (object) The `count` and the `names` of the groups that list the policy.
       entities: (object) The same for the entities that list it.
+        If one has a generated name, `labels` has the [name in lists](../ui.md#names) of each.
       members: (object) The same for the further members of those groups and of their subgroups.
       roles: (object) The same for the token roles that allow it, also by a glob, for the roles and
         users of login methods, and for offers.
@@ -103,6 +104,10 @@ routes:
       limit: A page ends when it has that many rows, 1 to 10,000. Defaults to 10,000. The rows of one
         holder stay together.
       after: The value of `next` from the previous page.
+      counts: Counts the holders of all policies of the namespace instead, and takes no other parameter. The
+        answer has only `policies` and `incomplete`. For each name, `policies` has the numbers of `holders` by kind,
+        without those who first need an approval. If the caller may read the policy, it also has `readable` and any
+        `expiration`. The count ends after 100,000 tokens, and is then `incomplete`.
     data:
       path: (string) The path as policies see it.
       policy: (string) The policy in question.
@@ -116,7 +121,8 @@ routes:
         `rule` if the caller may read the policy. `conditions` describes what may still refuse a request,
         such as rules on parameters, addresses and locks. A group, an entity and a token have the time `created`.
         `last_used` is the stored last use of a token, or the last login of an entity. An entity that nobody has named
-        has the name `METHOD:NAME`. For the name of a secret, the capabilities can also be `read metadata`,
+        has the name `METHOD:NAME`. A token also has a `label`, its [name in lists](../ui.md#names).
+        For the name of a secret, the capabilities can also be `read metadata`,
         `write metadata`, `read subkeys`, `undelete` and `configure the mount`.
       next: (string) The value for `after`. It is empty on the last page.
       changed: (boolean) Policies, token roles, offers, groups or entities have changed since the first page.
@@ -394,6 +400,7 @@ objects:
       loses: (list of object) The same for the capabilities that they lose.
       conditions: (list of object) The same for those that they keep, with other limits on parameters or wrapping.
       entities: (object) The `count` and up to 1,000 `names` of the entities, including the owners of the tokens.
+        If one has a generated name, `labels` has the [name in lists](../ui.md#names) of each.
       groups: (object) The same for the groups that list the policy.
       roles: (object) The same for token roles, and for the roles and users of login methods.
       tokens: (object) The same for service tokens, whose names are their accessors.

@@ -260,6 +260,8 @@ objects:
       counts: (object; optional) In a list, the [counts](../search.md#budgets-and-usage) that the token has,
         such as `budget_left` and `requests_month`.
       owner: (string; optional) In a list, the name of the token's entity.
+      owner_label: (string; optional) The [name in lists](../ui.md#names) of that entity. A route without `sudo`
+        names only the entity of the caller. The report of a revocation has it only in a dry run.
       tree_size: (integer; optional) In a list of trees, the number of tokens in the branch,
         including this one.
   - name: token_page
@@ -286,6 +288,7 @@ objects:
       name: (string) The path without the name of a user, or the name of the owner. It is empty for
         tokens without an owner.
       entity_id: (string; optional) The ID of the owner.
+      label: (string; optional) The [name in lists](../ui.md#names) of the owner.
       tokens: (integer) The number of tokens.
   - name: trees
     summary: The size of some token trees.
@@ -303,6 +306,7 @@ objects:
       children: (integer) The number of direct children.
       display_name: (string) The display name of the token.
       full_name: (string; optional) Its name with the letters that the display name has lost.
+      label: (string) Its [name in lists](../ui.md#names).
       path: (string) Its source path.
       policies: (list of string) Its policies.
       creation_time: (integer) The time of its creation, in seconds since 1970.

@@ -35,7 +35,10 @@ func (r *openRequest) show(rq *request.Context, approvals []fsm.Approval) wire.A
 }
 
 func showParty(rq *request.Context, p *fsm.Party, at token.Instant) wire.AccessParty {
-	return wire.AccessParty{EntityID: p.Entity, EntityName: p.Name, Name: p.Login.DisplayName, Time: rq.Clock().Time(at)}
+	return wire.AccessParty{
+		EntityID: p.Entity, EntityName: p.Name, Name: p.Login.DisplayName, Time: rq.Clock().Time(at),
+		Label: cmp.Or(rq.Scope().EntityLabel(p.Entity), p.Login.DisplayName),
+	}
 }
 
 // showVisible describes a request to a caller that may see it. risks
@@ -93,10 +96,11 @@ func (a *api) recentDenial(rq *request.Context) *wire.AccessRequest {
 			CreationTime: rq.Clock().Time(ticket.Created), ExpireTime: rq.Clock().Time(m.At),
 			Requester: wire.AccessParty{
 				EntityID: requester.ID, EntityName: requester.Name, Name: d.Requester, Time: rq.Clock().Time(ticket.Created),
+				Label: rq.Scope().EntityLabel(requester.ID),
 			},
 			Denial: &wire.AccessParty{
 				EntityID: d.Entity, EntityName: rq.Scope().Owner(d.Entity).Name, Name: d.By, Time: rq.Clock().Time(m.At),
-				Reason: d.Reason,
+				Label: cmp.Or(rq.Scope().EntityLabel(d.Entity), d.By), Reason: d.Reason,
 			},
 		}
 	}

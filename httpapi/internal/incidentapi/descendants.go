@@ -183,9 +183,15 @@ func describeCredentials(n request.Cluster, credentials []*fsm.Credential) []wir
 func namesOf(n request.Cluster, line token.Line, name, displayName string) wire.CredentialNames {
 	own, owner := line[len(line)-1], n.Owner(line.Owner())
 	// The origin and the selector keep their keys, because a report compares them with the audit records.
-	n.View(func(v fsm.ClusterView) { name, own.Path = v.Namespaces().Show(name), v.Namespaces().Show(own.Path) })
+	var label string
+	n.View(func(v fsm.ClusterView) {
+		name, own.Path = v.Namespaces().Show(name), v.Namespaces().Show(own.Path)
+		e, _ := v.Identities().OfToken(owner.ID)
+		label = request.EntityLabel(&e, v.MountTable().ByAccessor)
+	})
 	return wire.CredentialNames{
 		Kind: own.Kind, ID: own.ID, Name: name, DisplayName: fmt.Sprintf("%.*s", maxShownName, displayName), Path: own.Path,
 		Owner: cmp.Or(owner.Name, owner.ID), Created: timeOf(n.Calendar(), own.At), OwnerAlias: ownerAlias(n, owner.ID),
+		OwnerLabel: label,
 	}
 }

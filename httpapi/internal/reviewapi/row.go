@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -96,6 +97,7 @@ func (r *review) appendRow(rows []wire.AccessHolder, h *holderwalk.Holder, w *ro
 		h.Home.Reader.View(func(v fsm.ScopeView) { status = v.Tokens().Status(rec.Hash, r.rq.State.Now) })
 		shown.Created, shown.LastUsed = r.timeOf(rec.Created), r.timeOf(status.LastUsed)
 		shown.ID, shown.Name = string(rec.Accessor), cmp.Or(rec.FullName, rec.DisplayName)
+		shown.Label = wire.NewTokenData(r.rq.Clock().Calendar(), rec, "", r.rq.State.Now).Label(r.labelOf(h.Home, &w.owner))
 		if r.rq.InRoot() { // elsewhere, an entity that the namespace lacks may be one from above
 			shown.EntityID = rec.Login.Entity
 		}
@@ -124,16 +126,11 @@ func (r *review) timeOf(at token.Instant) time.Time {
 	return r.rq.Clock().Time(at)
 }
 
-// labelOf returns the name of an entity, or its first alias as METHOD:NAME if nobody has named it.
 func (r *review) labelOf(home *holderwalk.Scope, e *identity.Entity) string {
-	if wire.IsGeneratedEntityName(e.Name) {
-		for alias := range e.Aliases.All {
-			if mt, enabled := r.homes[home].mounts[alias.Mount]; enabled {
-				return wire.AliasLabel(mt.Path, alias.Name)
-			}
-		}
-	}
-	return e.Name
+	return request.EntityLabel(e, func(accessor string) (mount.Mount, bool) {
+		mt, enabled := r.homes[home].mounts[accessor]
+		return mt.Mount, enabled
+	})
 }
 
 // tokenConditions describes the gates other than the policies that may refuse a token. It names no lock,

@@ -115,7 +115,7 @@ func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response,
 		}
 		if detached.Tokens > 0 {
 			data["detached"] = detachedTokens{
-				detached.Tokens, tokenrow.List(rq, detached.Sample), targets.Detached.String(),
+				detached.Tokens, tokenrow.ListWithOwners(rq, detached.Sample), targets.Detached.String(),
 			}
 		}
 	}
@@ -144,6 +144,10 @@ type detachedTokens struct {
 }
 
 func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryRun bool) map[string]any {
+	listRows := tokenrow.List
+	if dryRun {
+		listRows = tokenrow.ListWithOwners
+	}
 	var leases uint64
 	for _, n := range r.Leases {
 		leases += n
@@ -151,7 +155,7 @@ func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryR
 	data := map[string]any{
 		"dry_run": dryRun, "index": rq.Names().ShownIndex(index), "matched": r.Matched, "tokens": r.Tokens,
 		"by_path": rq.Names().Shown(r.ByPath), "by_policy": rq.Names().Shown(r.ByPolicy), "leases": leases,
-		"leases_by_engine": rq.Names().Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
+		"leases_by_engine": rq.Names().Shown(r.Leases), "sample": listRows(rq, r.Sample),
 	}
 	if r.Certificates > 0 {
 		data["certificates"] = r.Certificates

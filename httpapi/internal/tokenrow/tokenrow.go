@@ -25,6 +25,7 @@ type Row struct {
 	EndsWithAncestor bool       `json:"ends_with_ancestor,omitempty"`
 	BudgetID         string     `json:"budget_id,omitempty"` // a lookup has its figures
 	Owner            string     `json:"owner,omitempty"`     // only in lists
+	OwnerLabel       string     `json:"owner_label,omitempty"`
 	TreeSize         uint64     `json:"tree_size,omitempty"` // only in lists of trees
 	// Counts has the figures of budgets and usage under their names in filters. Only lists set it.
 	Counts map[string]int64 `json:"counts,omitempty"`
@@ -49,4 +50,22 @@ func List(rq *request.Context, tokens []fsm.ListedToken) []Row {
 		}
 	}
 	return rows
+}
+
+// ListWithOwners adds the labels of the owners. They change with the state, so an answer that a replay must
+// repeat uses List.
+func ListWithOwners(rq *request.Context, tokens []fsm.ListedToken) []Row {
+	rows := List(rq, tokens)
+	for i := range rows {
+		rows[i].OwnerLabel = OwnerLabel(rq, &tokens[i].Record)
+	}
+	return rows
+}
+
+// OwnerLabel returns the label of a token's entity. On a route without sudo, it names only the caller's own.
+func OwnerLabel(rq *request.Context, rec *token.Record) string {
+	if rec.Login.Entity != rq.Caller.Login.Entity && !rq.EnteredBySudo() {
+		return ""
+	}
+	return rq.Node.OwnerLabel(rec)
 }

@@ -24,6 +24,7 @@ const withoutExchanged = `path not matches "^sys/grove/oauth2/exchange/"`
 // home is the dot of home.html.
 type home struct {
 	Self          wire.TokenData
+	Name          string // of the session
 	EndsAtSignOut bool
 	AtHome        bool // the user works in the namespace of their token; no other has the pages of their tokens
 	Search, Below string
@@ -49,6 +50,7 @@ func showHome(c *page.Context) (err error) {
 		return err
 	}
 	h.Self.ID = "" // must never reach a page
+	h.Name = c.Session.Name
 	h.AtHome = c.Namespace == c.Session.Home
 	can := c.CanEach(page.Need(ownTokensPath, "read"), needCreate, needDiagnosis)
 	browsesTokens := h.Search != "" || h.Below != "" || c.Query("after") != ""

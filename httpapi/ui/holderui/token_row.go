@@ -1,7 +1,6 @@
 package holderui
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -17,9 +16,10 @@ const maxIndent = 4
 // tokenRow is one of the user's tokens.
 type tokenRow struct {
 	wire.TokenData
-	Accessor string `json:"accessor"`
-	Parent   string `json:"parent"`
-	Children int    `json:"children"`
+	Accessor   string `json:"accessor"`
+	Parent     string `json:"parent"`
+	Children   int    `json:"children"`
+	OwnerLabel string `json:"owner_label"`
 
 	Level        int         `json:"-"` // below its topmost ancestor on the page
 	SharesBudget bool        `json:"-"` // with its parent, whose row shows it
@@ -32,7 +32,7 @@ type tokenRow struct {
 type rowActions struct{ Rotate, Lock, Unlock, Revoke bool }
 
 // Name returns a text for links and titles.
-func (t *tokenRow) Name() string { return cmp.Or(t.FullName, t.DisplayName, "token") }
+func (t *tokenRow) Name() string { return t.Label(t.OwnerLabel) }
 
 // Purpose says what an application can do with the token, or is "" unless it is an access token.
 func (t *tokenRow) Purpose() string {

@@ -18,8 +18,9 @@ var errUnknownAction = page.Errorf(http.StatusBadRequest, "The form names no act
 type holdings struct {
 	Tokens, Trees, Leases int
 	LargestTrees          []struct {
-		token
-		Tokens int
+		Accessor, Label, Path string
+		Expires               *time.Time `json:"expire_time"`
+		Tokens                int
 	} `json:"largest_trees"`
 	FirstLeases []struct {
 		ID, Accessor string
@@ -28,11 +29,14 @@ type holdings struct {
 	Denied error
 }
 
+// token is a row in the sample of a revocation.
 type token struct {
-	Accessor, Path string
-	Name           string     `json:"display_name"`
-	Expires        *time.Time `json:"expire_time"`
+	wire.TokenData
+	OwnerLabel string `json:"owner_label"`
 }
+
+// Name returns a text for links.
+func (t token) Name() string { return t.Label(t.OwnerLabel) }
 
 // entityPage is the content of the page of an entity.
 type entityPage struct {

@@ -1,10 +1,11 @@
 package identityui
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
-	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // object is an entity or a group, as a read or a search describes it.
@@ -15,6 +16,7 @@ type object struct {
 	Created  time.Time `json:"creation_time"`
 
 	// These fields belong to an entity.
+	ListedAs           string `json:"label"` // only in a search
 	Disabled, Implicit bool
 	LastLogin          *time.Time `json:"last_login_time"`
 	Aliases            []alias
@@ -37,6 +39,6 @@ func (o *object) External() bool { return o.Type == "external" }
 func (o object) AllPolicies() []string { return slices.Concat(o.Policies, o.GroupPolicies) }
 
 // Label returns the name under which pages show the object.
-func (o object) Label() string { return page.EntityLabel(o.Name, o.Aliases) }
+func (o object) Label() string { return cmp.Or(o.ListedAs, wire.EntityLabel(o.Name, o.Aliases)) }
 
-type alias = page.Alias
+type alias = wire.Alias

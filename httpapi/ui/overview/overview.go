@@ -64,13 +64,14 @@ type cluster struct {
 	Recent  part[struct{ Events []recentEvent }]
 	Slow    slowRequests
 	Self    *wire.TokenData // nil unless Stats is denied
+	User    string          // the name of the session
 }
 
 func showCluster(c *page.Context) error {
 	if c.Node.Leader != "" && !slices.Contains(c.CanEach(partNeeds...), true) {
 		return c.Redirect(page.HolderHome)
 	}
-	d := &cluster{Node: c.Node, Period: findPeriod(c.Query("period"))}
+	d := &cluster{Node: c.Node, User: c.Session.Name, Period: findPeriod(c.Query("period"))}
 	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), url.Values{"history": {d.Period.Name}})
 	d.Members.read(c, page.Path("sys/ha-status"), nil)
 	d.Health.Err, d.Recent.Err = errNoQuorum, errNoQuorum
@@ -130,6 +131,12 @@ type recentEvent struct {
 
 	Lock, Filter, Prefix, Policy, Leader string
 	Quota                                string
+}
+
+// TokenLabel names the token of the event, which must have one.
+func (e recentEvent) TokenLabel() string {
+	t := wire.TokenData{DisplayName: e.Token.DisplayName, Path: e.Token.Path, Role: e.Token.Role, Meta: e.Token.Meta}
+	return t.Label(e.Token.Owner.Name)
 }
 
 // Tone returns the class of the event's badge.

@@ -10,31 +10,13 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// Alias is an account or a group at a login method.
-type Alias struct {
-	ID, Name      string
-	MountAccessor string `json:"mount_accessor"`
-	MountPath     string `json:"mount_path"`
-}
-
-// Method returns the path of the login method, or its accessor if it was disabled.
-func (a Alias) Method() string {
-	return cmp.Or(strings.TrimSuffix(strings.TrimPrefix(a.MountPath, "auth/"), "/"), a.MountAccessor)
-}
+const entityFolder = "identity/entity/id/"
 
 var (
 	entityID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 	// entityMark matches the results of entityText that nameEntities replaces. Escaped text cannot.
 	entityMark = regexp.MustCompile(`<bdi data-entity="([^"]+)" class="short">[^<]*</bdi>`)
 )
-
-// EntityLabel returns the name of an entity, or its first alias as METHOD:NAME if nobody has named it.
-func EntityLabel(name string, aliases []Alias) string {
-	if len(aliases) == 0 || !wire.IsGeneratedEntityName(name) {
-		return name
-	}
-	return aliases[0].Method() + ":" + aliases[0].Name
-}
 
 // entityText shows an entity of which a page knows the ID, and perhaps the name. The name may be an ID too.
 func entityText(id, name string) template.HTML {
@@ -43,7 +25,7 @@ func entityText(id, name string) template.HTML {
 	case text == "":
 		return ""
 	case (wire.IsGeneratedEntityName(text) || entityID.MatchString(text)) && entityID.MatchString(cmp.Or(id, text)):
-		return markup(mark, cmp.Or(id, text), text)
+		return markup(mark, cmp.Or(id, text), cmp.Or(id, text))
 	default:
 		return shortText(text)
 	}
@@ -58,14 +40,13 @@ const (
 // nameEntities replaces the IDs and generated names in a page by labels. It reads each entity with the
 // user's token, and leaves those that the user may not read.
 func (c *Context) nameEntities(html []byte) []byte {
-	const folder = "identity/entity/id/"
 	limit := maxLabels
 	if c.Session.Metered {
 		limit = maxMeteredLabels
 	}
 	var needs []Permission
 	for _, match := range entityMark.FindAllSubmatch(html, -1) {
-		path := folder + string(match[1])
+		path := entityFolder + string(match[1])
 		if len(needs) < limit && !slices.ContainsFunc(needs, func(p Permission) bool { return p.Path == path }) {
 			needs = append(needs, Need(path, "read"))
 		}
@@ -75,20 +56,37 @@ func (c *Context) nameEntities(html []byte) []byte {
 	}
 	labels := map[string]string{}
 	for i, allowed := range c.CanEach(needs...) { // refused reads would fill the audit trail
-		var e struct {
-			Name    string
-			Aliases []Alias
-		}
-		if allowed && c.Read(Path(needs[i].Path), nil, &e) == nil {
-			labels[needs[i].Path] = EntityLabel(e.Name, e.Aliases)
+		if allowed {
+			labels[needs[i].Path] = c.readEntityLabel(needs[i].Path)
 		}
 	}
 	return entityMark.ReplaceAllFunc(html, func(mark []byte) []byte {
-		if label, ok := labels[folder+string(entityMark.FindSubmatch(mark)[1])]; ok {
+		if label := labels[entityFolder+string(entityMark.FindSubmatch(mark)[1])]; label != "" {
 			return []byte(markup(`<span title="%s">`, Plain(label)) + shortText(label) + "</span>")
 		}
 		return mark
 	})
+}
+
+// readEntityLabel returns "" if the entity at a path cannot be read.
+func (c *Context) readEntityLabel(path string) string {
+	var e struct {
+		Name    string
+		Aliases []wire.Alias
+	}
+	if c.Read(Path(path), nil, &e) != nil {
+		return ""
+	}
+	return wire.EntityLabel(e.Name, e.Aliases)
+}
+
+// ownLabel returns the label of the user's token. It reads the entity unless a budget would pay for that.
+func (c *Context) ownLabel(self *wire.TokenData) string {
+	owner, path := "", entityFolder+self.EntityID
+	if self.EntityID != "" && self.Budget == nil && c.Can(Need(path, "read")) {
+		owner = c.readEntityLabel(path)
+	}
+	return self.Label(owner)
 }
 
 // AliasLookup returns the body that looks up a label of the form METHOD:NAME. It is nil unless the user

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const lookupSelf = "auth/token/lookup-self"
@@ -66,12 +67,7 @@ func (c *Context) StartSession(token string, issued bool) error {
 	if c.Node.Standby() {
 		return c.startStandbySession(token)
 	}
-	var self struct {
-		Session
-		Uses   int       `json:"num_uses"`
-		Budget *struct{} `json:"budget"`
-		Orphan bool      `json:"orphan"`
-	}
+	var self wire.TokenData
 	user := *c
 	user.Session = Session{Token: token}
 	err := user.Read(Path(lookupSelf), nil, &self)
@@ -83,18 +79,24 @@ func (c *Context) StartSession(token string, issued bool) error {
 			"%v The default policy grants that. A token that is bound to other addresses is refused, too.", err)
 	case err != nil:
 		return err
-	case self.Uses != 0 || user.checkSession() != nil: // the lookup may have taken the last use
+	case self.NumUses != 0 || user.checkSession() != nil: // the lookup may have taken the last use
 		return Errorf(http.StatusForbidden, "This token has a limited number of uses, "+
 			"and every page would consume several. This check has consumed one.")
 	}
-	self.Token, self.Issued, self.Name = token, issued, truncate(self.Name, shortLength)
-	self.Metered, self.Namespace = self.Budget != nil, self.Home
-	if strings.HasPrefix(c.Namespace, self.Home) {
-		self.Namespace = c.Namespace
+	user.Namespace = self.NamespacePath
+	s := Session{
+		Token: token, Accessor: string(self.Accessor), Name: truncate(user.ownLabel(&self), shortLength), Issued: issued,
+		Entity: self.EntityID, Metered: self.Budget != nil, Home: self.NamespacePath, Namespace: self.NamespacePath,
 	}
-	isLogin := self.Orphan && self.Entity != "" && self.Accessor != ""
-	self.Authorizes = isLogin && self.Home == ""
-	return c.replaceSession(self.Session)
+	if self.ExpireTime != nil {
+		s.Expires = *self.ExpireTime
+	}
+	if strings.HasPrefix(c.Namespace, s.Home) {
+		s.Namespace = c.Namespace
+	}
+	isLogin := self.Orphan && s.Entity != "" && s.Accessor != ""
+	s.Authorizes = isLogin && s.Home == ""
+	return c.replaceSession(s)
 }
 
 // startStandbySession accepts only a root token. A standby refuses lookups, so the token must read a

@@ -119,7 +119,7 @@ var exportColumns = []exportColumn{
 	{name: "parent", value: func(t token) string { return t.Parent }},
 	{name: "children", value: func(t token) string { return strconv.Itoa(t.Children) }, number: true},
 	{name: "locks", value: func(t token) string { return strings.Join(t.Locks, ", ") }},
-	{name: "full_name", value: token.Name},
+	{name: "full_name", value: func(t token) string { return cmp.Or(t.FullName, t.DisplayName, "token") }},
 	{name: "budget_id", value: func(t token) string { return t.BudgetID }},
 }
 

@@ -22,6 +22,7 @@ type treeSummary struct {
 // tokenGroup counts the single tokens of a path or an owner.
 type tokenGroup struct {
 	Name     string
+	Label    string // of an owner
 	EntityID string `json:"entity_id"`
 	Tokens   int
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/identity"
@@ -16,12 +17,13 @@ import (
 // lookups do not.
 type token struct {
 	wire.TokenData
-	Accessor string `json:"accessor"`
-	Parent   string `json:"parent"`
-	Children int    `json:"children"`
-	BudgetID string `json:"budget_id"`
-	Owner    string `json:"owner"`
-	TreeSize int    `json:"tree_size"` // only in a list of trees
+	Accessor   string `json:"accessor"`
+	Parent     string `json:"parent"`
+	Children   int    `json:"children"`
+	BudgetID   string `json:"budget_id"`
+	Owner      string `json:"owner"`
+	OwnerLabel string `json:"owner_label"`
+	TreeSize   int    `json:"tree_size"` // only in a list of trees
 	// Counts has the figures of budgets and usage, by their names in filters. Only lists set it.
 	Counts map[string]int64 `json:"counts"`
 	// If an ancestor ends first, lists and lineages show that end as ExpireTime.
@@ -32,7 +34,18 @@ type token struct {
 }
 
 // Name returns a text for links and titles.
-func (t token) Name() string { return cmp.Or(t.FullName, t.DisplayName, "token") }
+func (t token) Name() string { return t.Label(t.OwnerLabel) }
+
+// Origin returns the owner or else the role, unless Name tells it.
+func (t token) Origin() string {
+	if owner := cmp.Or(t.OwnerLabel, t.Owner); !strings.HasSuffix(t.Name(), owner) {
+		return owner
+	}
+	if t.Role != "" && !strings.HasPrefix(t.Name(), t.Role+" ") {
+		return "role " + t.Role
+	}
+	return ""
+}
 
 // ShortAccessor returns enough of the accessor to tell tokens of one name apart.
 func (t token) ShortAccessor() string { return t.Accessor[:min(len(t.Accessor), 8)] }

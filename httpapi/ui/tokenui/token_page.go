@@ -54,8 +54,12 @@ func showToken(c *page.Context) (err error) {
 	if err != nil {
 		return explainEnded(c, err)
 	}
+	title := p.Lineage.Token.Name()
+	if p.Own && p.Lineage.Denied != nil { // a lookup does not name the owner
+		title = c.Session.Name
+	}
 	return c.Render(page.View{
-		Template: "token", Title: p.Lineage.Token.Name(), Data: p, Crumbs: p.Offers.crumbs(), Assets: tokenAssets,
+		Template: "token", Title: title, Data: p, Crumbs: p.Offers.crumbs(), Assets: tokenAssets,
 	})
 }
 

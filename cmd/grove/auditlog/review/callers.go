@@ -23,20 +23,9 @@ type Entity struct {
 }
 
 // Alias is an account of an entity.
-type Alias struct {
-	Name      string
-	MountPath string `json:"mount_path"` // "" if the login method was disabled
-}
+type Alias = wire.Alias
 
-// label returns the name of an entity, or its first alias as METHOD:NAME if nobody has named it.
-func (e *Entity) label() string {
-	for _, a := range e.Aliases {
-		if a.MountPath != "" && wire.IsGeneratedEntityName(e.Name) {
-			return wire.AliasLabel(a.MountPath, a.Name)
-		}
-	}
-	return e.Name
-}
+func (e *Entity) label() string { return wire.EntityLabel(e.Name, e.Aliases) }
 
 // entities holds the present entities by their IDs, and by the IDs that were merged into them.
 type entities map[string]*Entity

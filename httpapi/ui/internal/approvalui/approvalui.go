@@ -26,7 +26,7 @@ const listURL = "/ui/approvals"
 func Family() page.Family {
 	return page.Family{
 		Name: "approvals", Files: files,
-		Funcs: map[string]any{"seconds": seconds, "isGenerated": wire.IsGeneratedEntityName},
+		Funcs: map[string]any{"seconds": seconds},
 		Links: []page.Link{{
 			Group: page.PoliciesGroup, Label: "Approvals", URL: listURL, Icon: "bell",
 			Needs: page.Need(wire.OffersPath, "list"), OrIf: asksOrApproves,

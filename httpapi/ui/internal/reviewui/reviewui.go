@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -47,7 +48,7 @@ func Family() page.Family {
 		Funcs: map[string]any{
 			"kind":      func(kind string) string { return cmp.Or(kindLabels[kind], kind) },
 			"when":      func(when string) string { return cmp.Or(whenLabels[when], when) },
-			"holderURL": holderURL, "shellWord": diagnosis.ShellWord,
+			"holderURL": holderURL, "namesOwner": namesOwner, "shellWord": diagnosis.ShellWord,
 		},
 		Routes: []page.Route{
 			{Path: "/ui/secrets/readers", Get: showReaders},
@@ -62,6 +63,11 @@ func holderURL(h wire.AccessHolder) string {
 		return ""
 	}
 	return holderPages[h.Kind] + url.PathEscape(h.ID)
+}
+
+// namesOwner reports whether the label of a token ends with the name of its entity.
+func namesOwner(h wire.AccessHolder) bool {
+	return h.EntityName != "" && strings.HasSuffix(h.Label, h.EntityName)
 }
 
 // review is the data of holders.html.
