@@ -239,9 +239,13 @@ func (n *Node) DemoteEmpty(ids ...raft.ServerID) (err error) {
 }
 
 // AwaitChange waits for the end of the change of the members that is in progress.
-func (n *Node) AwaitChange() {
+func (n *Node) AwaitChange() { n.DuringChange(func() {}) }
+
+// DuringChange runs f as a change of the members.
+func (n *Node) DuringChange(f func()) {
 	n.memberAdmin.members.ChangeLock().Lock()
 	defer n.memberAdmin.members.ChangeLock().Unlock()
+	f()
 }
 
 // DemoteAndPromote takes the vote of a node and gives it back: two changes of the configuration.

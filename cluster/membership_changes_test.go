@@ -2,8 +2,10 @@ package cluster_test
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/harness"
@@ -48,4 +50,32 @@ func TestChangeOfMembersSurvivesLostResponse(t *testing.T) {
 	if _, all := serverIDs(c.Leader()); all != "n1 n2 n3" && all != "n1 n3 n2" {
 		t.Errorf("got the members %q, want the first three", all)
 	}
+}
+
+// TestPollDuringJoinKeepsIncarnation stays between the two steps of a join, while the leader looks for former
+// members. A member without an incarnation could not be promoted.
+func TestPollDuringJoinKeepsIncarnation(t *testing.T) {
+	t.Parallel()
+	leader, followers := startWith(t, harness.Options{Nodes: 2, Multiplier: steadyMultiplier}).Lineup()
+	lastPoll := func() time.Time {
+		servers := leader.Status().Servers
+		return servers[slices.IndexFunc(servers, func(s fsm.Server) bool { return s.ID == followers[0].Name })].LastSeen
+	}
+	recorded := func() (incarnation string) {
+		leader.View(func(m *fsm.Machine) { incarnation = m.Membership().Incarnation("joining") })
+		return incarnation
+	}
+	leader.DuringChange(func() {
+		if _, err := leader.Propose(ctx, &fsm.AdmitNode{Node: fsm.Incarnation{Node: "joining", ID: "disk"}}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the round of the first report has ended before the second
+			before := lastPoll()
+			harness.Await(t, "the leader polls again", func() bool { return lastPoll().After(before) })
+		}
+		if got := recorded(); got != "disk" {
+			t.Errorf("got the incarnation %q during the join, want %q", got, "disk")
+		}
+	})
+	harness.Await(t, "the leader forgets a node that has not joined", func() bool { return recorded() == "" })
 }

@@ -181,7 +181,7 @@ func (svc *Service) recordFor(reported fsm.Member) fsm.Member {
 
 // forgetRemoved drops the reports, records and incarnations of nodes that are no longer in the
 // configuration. A node that was cleaned up as dead keeps its record and incarnation, so that it
-// can return.
+// can return. During a change of the configuration, forgetRemoved leaves the state to a later poll.
 func (svc *Service) forgetRemoved(ctx context.Context, servers []raft.Server) {
 	in := map[string]bool{}
 	for _, s := range servers {
@@ -201,6 +201,11 @@ func (svc *Service) forgetRemoved(ctx context.Context, servers []raft.Server) {
 			}
 		}
 	})
+	// A join records the incarnation before it changes the configuration, and holds changeMu in between.
+	if len(gone) == 0 || !svc.changeMu.TryLock() {
+		return
+	}
+	defer svc.changeMu.Unlock()
 	for _, mb := range gone {
 		if svc.cfg.Raft.HasServer(mb.ID) { // it has joined during the poll
 			continue
