@@ -25,7 +25,8 @@ type reviewedPath struct {
 // measureReview times access reviews at three sizes, and the lookups of another client meanwhile.
 func measureReview(ctx context.Context, l *lab) (*table, error) {
 	t := &table{header: []string{
-		"one node", "readers", "rows", "review", "for each token", "median lookup", "ratio to alone", "longest lookup",
+		"one node", "readers", "rows", "review", "for each token", "median lookup", "ratio to alone",
+		"99th percentile", "longest lookup",
 	}}
 	for _, people := range []int{l.size / tokensPerPerson / 4, l.size / tokensPerPerson / 2, l.size / tokensPerPerson} {
 		c, err := l.startCluster(ctx, l.grove, 1)
@@ -36,15 +37,14 @@ func measureReview(ctx context.Context, l *lab) (*table, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, p := range paths {
-			if err := l.addReviewRow(ctx, t, c, people, p); err != nil {
-				return nil, err
-			}
+		if err := l.addReviewRows(ctx, t, c, people, paths); err != nil {
+			return nil, err
 		}
 		l.stopServers()
 	}
 	t.caption = fmt.Sprintf("Each review has listed exactly the expected number of people and tokens. "+
-		"Its time is the median of %d rounds, and includes the client's decoding.", l.rounds)
+		"Its time is the median of %d rounds, and includes the client's decoding. The lookups alone ran for %s.",
+		l.rounds, time.Duration(l.rounds)*l.duration)
 	return t, nil
 }
 
@@ -92,26 +92,34 @@ func addPeopleWithTokens(ctx context.Context, c *grovetest.Cluster, people int) 
 	return paths, restoreLarge(ctx, c, backup, "identity/entity/name/"+userName(people-1))
 }
 
-func (l *lab) addReviewRow(ctx context.Context, t *table, c *grovetest.Cluster, people int, p reviewedPath) error {
-	var reviews, alone, beside samples
-	for range l.rounds {
-		err := timeLookups(ctx, c, &alone, func() error { return sleep(ctx, l.duration) })
-		if err != nil {
-			return err
-		}
-		err = timeLookups(ctx, c, &beside, func() error {
-			ms, err := timed(func() error { return p.review(ctx, c) })
-			reviews.add(ms)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
+// addReviewRows adds a row for the lookups alone, and one for the review of each path.
+func (l *lab) addReviewRows(ctx context.Context, t *table, c *grovetest.Cluster, people int, paths []reviewedPath) error {
 	tokens := people * tokensPerPerson
-	t.add(count(people)+" people, "+count(tokens)+" tokens", p.name, count(p.readers),
-		millis(reviews.median()), fmt.Sprintf("%.1f µs", 1000*reviews.median()/float64(tokens)),
-		millis(beside.median()), ratio(beside, alone), millis(slices.Max(beside)))
+	size := count(people) + " people, " + count(tokens) + " tokens"
+	var alone samples
+	err := timeLookups(ctx, c, &alone, func() error { return sleep(ctx, time.Duration(l.rounds)*l.duration) })
+	if err != nil {
+		return err
+	}
+	t.add(size, "no review", "", "", "", millis(alone.median()), "", millis(alone.percentile(99)), millis(slices.Max(alone)))
+	for _, p := range paths {
+		var reviews, beside samples
+		round := func() error {
+			return timeLookups(ctx, c, &beside, func() error {
+				ms, err := timed(func() error { return p.review(ctx, c) })
+				reviews.add(ms)
+				return err
+			})
+		}
+		for range l.rounds {
+			if err := l.profiled(ctx, targetOf(c), fmt.Sprintf("review-%d-%d", tokens, p.readers), round); err != nil {
+				return err
+			}
+		}
+		t.add(size, p.name, count(p.readers),
+			millis(reviews.median()), fmt.Sprintf("%.1f µs", 1000*reviews.median()/float64(tokens)),
+			millis(beside.median()), ratio(beside, alone), millis(beside.percentile(99)), millis(slices.Max(beside)))
+	}
 	return nil
 }
 

@@ -71,6 +71,8 @@ func (s samples) median() float64 {
 	return (sorted[(len(s)-1)/2] + sorted[len(s)/2]) / 2
 }
 
+func (s samples) percentile(p int) float64 { return slices.Sorted(slices.Values(s))[(len(s)-1)*p/100] }
+
 func (s samples) mean() float64 {
 	var sum float64
 	for _, v := range s {
