@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/yield"
 )
 
 // After its own scan, the proposer waits for the other members for at most peerFactor times as
@@ -116,10 +117,7 @@ func (s *Service) scan(ctx context.Context, p *fsm.Preselection) error {
 	case <-s.cfg.Tasks.Done():
 		return fsm.Errorf(fsm.Unavailable, "this node is shutting down")
 	}
-	yield := func() {} // a revocation must also work when file descriptors have run out
-	if y, err := newYielder(); err == nil {
-		defer y.close()
-		yield = y.yield
-	}
-	return s.cfg.Replica.Preselect(p, token.InstantOf(s.cfg.Now()), yield)
+	y := yield.New()
+	defer y.Close()
+	return s.cfg.Replica.Preselect(p, token.InstantOf(s.cfg.Now()), y.Yield)
 }

@@ -1,4 +1,4 @@
-package preselect
+package yield
 
 import (
 	"os"
@@ -11,11 +11,8 @@ import (
 // of them pass before the scheduler notices the input.
 func TestYieldRunsGoroutinesThatWaitForInput(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	y, err := newYielder()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer y.close()
+	y := New()
+	defer y.Close()
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -46,12 +43,12 @@ func TestYieldRunsGoroutinesThatWaitForInput(t *testing.T) {
 }
 
 func TestYieldReturnsWithoutItsPipe(t *testing.T) {
-	y, err := newYielder()
-	if err != nil {
-		t.Fatal(err)
-	}
-	y.close()
-	if y.yield(); y.turnEnds.IsZero() {
-		t.Error("no turn has begun")
+	closed := New()
+	closed.Close()
+	for _, y := range []*Yielder{closed, {}} {
+		if y.Yield(); y.turnEnds.IsZero() {
+			t.Error("no turn has begun")
+		}
+		y.Close()
 	}
 }
