@@ -36,7 +36,7 @@ var (
 )
 
 // remedies returns the lines that follow the error of a command, and tell how to mend a usual mistake.
-// The only requests are those of visibleMounts and seesMountOf, which cost a token nothing and are no logins.
+// The only requests are those of visibleMounts and seesMountOf, which spend no use and are no logins.
 func (s *session) remedies(command string, err error) []string {
 	if remedy := s.connectionRemedy(err); remedy != "" {
 		return []string{remedy}
@@ -62,8 +62,8 @@ func (s *session) remedies(command string, err error) []string {
 		return []string{s.invalidTokenRemedy(command)}
 	case strings.HasPrefix(message, noRouteMessage):
 		if mounts, err := s.visibleMounts(ctx); err == nil && !mounts.serves(path) {
-			remedy, _ := mounts.suggestFor(path)
-			return []string{remedy}
+			lines, _ := s.mountRemedies(mounts, path)
+			return lines
 		}
 	case unexplainedRefusal(refusal) != nil && path != explainapi.WhyPath:
 		return s.refusalRemedies(ctx, command, refusal)
@@ -151,6 +151,8 @@ func (s *session) refusalRemedies(ctx context.Context, command string, refusal *
 	switch {
 	case hasMessage(err, invalidTokenMessage):
 		return []string{"The refused request has spent the last use of the token. Ask its creator for a new one."}
+	case !isKV && !mounts.serves(path) && s.seesMountOf(ctx, path):
+		return []string{askWhy}
 	case unexplainedRefusal(err) != nil: // this question needs no policy
 		// `grove token why` is left to the user, because it costs a use if a rule denies it.
 		return []string{
@@ -159,19 +161,27 @@ func (s *session) refusalRemedies(ctx context.Context, command string, refusal *
 				cmp.Or(s.flagOrVariable("NAMESPACE", "namespace"), "VAULT_NAMESPACE or -namespace"), why),
 			"If the namespace is right, the token is bound to other addresses: ask its creator.",
 		}
-	case err != nil, builtInMount.MatchString(path), mounts.serves(path), !isKV && s.seesMountOf(ctx, path):
+	case err != nil, builtInMount.MatchString(path), mounts.serves(path):
 		return []string{askWhy}
 	}
-	remedy, isTypo := mounts.suggestFor(path)
-	switch mount, _, _ := strings.Cut(path, "/"); {
-	case isTypo:
-		return []string{remedy}
-	case strings.HasPrefix(command, "kv "):
-		enable := fmt.Sprintf("If the mount is missing, an administrator enables it with: %s -path=%s kv-v2",
-			s.command("secrets enable"), quoteForShell(mount))
-		return []string{remedy, enable, "If it exists, the token lacks the right. " + askWhy}
+	lines, isTypo := s.mountRemedies(mounts, path)
+	if mount, _, _ := strings.Cut(path, "/"); !isTypo && strings.HasPrefix(command, "kv ") {
+		lines = append(lines, fmt.Sprintf("If it exists nowhere, an administrator enables it with: %s -path=%s kv-v2",
+			s.command("secrets enable"), quoteForShell(mount)))
 	}
-	return []string{remedy, askWhy}
+	// A mount that the token cannot see may exist, and a similar name may then be that of other secrets.
+	return append(lines, "If the path is right, the token may lack the right. "+askWhy)
+}
+
+// mountRemedies explains a path that none of the visible mounts serves. isTypo reports a similar mount.
+func (s *session) mountRemedies(mounts mountList, path string) (lines []string, isTypo bool) {
+	remedy, isTypo := mounts.suggestFor(path)
+	lines = []string{remedy}
+	if !isTypo && s.client.Namespace() == "" {
+		lines = append(lines, "If the mount belongs to a team, name its namespace in VAULT_NAMESPACE or -namespace. "+
+			"An administrator finds it with: "+s.rootCommand("namespace list"))
+	}
+	return lines, isTypo
 }
 
 // visibleMounts asks for the mounts that the token may use, and those that are listed for everybody.

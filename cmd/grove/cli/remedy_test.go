@@ -40,7 +40,10 @@ func TestRefusalsNameTheirRemedy(t *testing.T) {
 	asRoot("secrets enable -path=payroll kv-v2")
 	asRoot("auth enable -listing-visibility=unauth userpass")
 	asRoot("namespace create red")
+	asRoot("secrets enable -ns=red -path=notes kv-v2")
 	team := asRoot("token create -ns=red -policy=default -field=token")
+	asRoot(`write -ns=red sys/policies/acl/reader policy={"path":{"notes/*":{"capabilities":["read"]}}}`)
+	reader := asRoot("token create -ns=red -policy=reader -field=token")
 	const readShop = `path "shop/data/a" { capabilities = ["read"] }`
 	few := s.TokenWithPolicy(readShop)
 	limited := s.Token(apitest.Obj{"allow": "read:shop/data/a", "num_uses": 3})
@@ -54,8 +57,11 @@ func TestRefusalsNameTheirRemedy(t *testing.T) {
 		{lastUse, "policy list", "has spent the last use", "token why"},
 
 		{apitest.RootID, "read shpo/data/a", "Did you mean shop/?", ""},
-		{apitest.RootID, "kv put Shop/a b=c", "Did you mean shop/?", "token why"},
-		{apitest.RootID, "kv get secret/a", "It sees payroll/, shop/.\nIf the mount is missing, an administrator enables it", ""},
+		{apitest.RootID, "kv put Shop/a b=c", "Did you mean shop/?", "secrets enable"},
+		{apitest.RootID, "kv get secret/a", "It sees payroll/, shop/.\nIf the mount belongs to a team, name its namespace", ""},
+		{apitest.RootID, "kv get secret/a", "If it exists nowhere, an administrator enables it", ""},
+		{apitest.RootID, "read notes/data/a", "name its namespace in VAULT_NAMESPACE", ""},
+		{few, "kv metadata delete shop2/a", "Did you mean shop/?\nIf the path is right, the token may lack the right", ""},
 		{apitest.RootID, "list auth/userpas/users", "Did you mean auth/userpass/?", ""},
 		{few, "kv get payrol/a", "It sees shop/.", "payroll"},
 		{few, "read shop/data/b", "run: grove token why read shop/data/b", "no mount"},
@@ -66,6 +72,7 @@ func TestRefusalsNameTheirRemedy(t *testing.T) {
 
 		{team, "kv get -ns=rde shop/a", "The namespace in -namespace does not exist", ""},
 		{team, "kv rollback -ns=rde -version=1 shop/a", "The namespace in -namespace does not exist", ""},
+		{reader, "kv put red/notes/a b=c", "To find out why", "does not work in this namespace"},
 		{team, "kv get shop/a", "name the team's namespace in VAULT_NAMESPACE", "no mount"},
 		{"", "login -no-store -method=userpass username=a password=b", "name its namespace in VAULT_NAMESPACE", "no login method"},
 	} {
