@@ -32,10 +32,11 @@ func TestPicturesOfTheManual(t *testing.T) {
 	s := startCluster(t)
 	top := s.createSampleForest()
 	b := s.browse(s.Root)
-	b.do(chromedp.EmulateViewport(1280, 806))
+	b.do(chromedp.EmulateViewport(1400, 806)) // wide enough for four generations
 	b.open("/ui/trees/" + top)
 	b.waitLive()
 	b.savePicture("ui-forest.png")
+	b.do(chromedp.EmulateViewport(1280, 806))
 	b.open("/ui/tokens/revoke?filter=" + url.QueryEscape(`meta.team == "billing"`))
 	b.savePicture("ui-dry-run.png")
 	s.createSampleShop()

@@ -51,6 +51,9 @@ func TestPagesNamePeople(t *testing.T) {
 
 	s.api("POST", "identity/entity/id/"+entity, obj{"name": "Olga"})
 	own := s.signIn(login.Text("auth", "client_token"))
+	s.api("POST", "sys/policies/acl/on-call", obj{"policy": `path "auth/token/create" { capabilities = ["update"] }`})
+	s.withToken(login.Text("auth", "client_token")).issueToken(obj{"display_name": "notOlga"})
+	root.get("/ui/tokens?search=notOlga").want(200, ">token-notOlga<", ">Olga<")
 	own.get("/ui/tokens/self").want(200, ">Olga<").wantNo("userpass:ops")
 	root.get("/ui/tokens").want(200, ">Olga<").wantNo("userpass:ops")
 }

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"html"
 	"regexp"
 	"strings"
@@ -62,21 +63,31 @@ func TestReviewNeedsItsPermissionAndSaysWhenItContinues(t *testing.T) {
 	s.api("PUT", "sys/policies/acl/brief", obj{"policy": "# nothing", "expiration": "2099-01-02T03:04:05Z"})
 	s.api("POST", "secret/data/prod/db's", obj{"data": obj{}})
 	s.api("DELETE", "secret/data/prod/db's", nil)
-	for _, u := range []*user{viewer, s.signIn(s.Root)} {
-		u.get("/ui/policies").want(200, "2099-01-02")
-		u.get("/ui/secrets?path=secret/prod/").want(200, ">Written<", ">deleted<")
-		u.get("/ui/secrets?path=secret/prod/&search=db").want(200, ">Written<", ">deleted<")
-	}
+	s.api("POST", "secret/data/prod/a", obj{"data": obj{}})
+	root := s.signIn(s.Root)
+	root.get("/ui/policies").want(200, "2099-01-02")
+	root.get("/ui/secrets?path=secret/prod/").want(200, ">Written<", ">deleted<")
+	root.get("/ui/secrets?path=secret/prod/&search=db").want(200, ">Written<", ">deleted<")
 	lister := s.signIn(s.tokenWithPolicy(`path "secret/*" { capabilities = ["list"] }
 		path "sys/policies/acl/*" { capabilities = ["list"] }`))
 	lister.get("/ui/policies").want(200, "brief").wantNo("2099-01-02")
 	lister.get("/ui/secrets?path=secret/prod/").want(200, "db's").wantNo(">Written<", ">deleted<")
 
+	// A list costs no request for each row.
+	for i := range 30 {
+		s.api("POST", fmt.Sprint("secret/data/many/", i), obj{"data": obj{}})
+	}
+	s.api("POST", "sys/quotas/rate-limit/kv", obj{"path": "secret/", "rate": 20, "interval": "1h"})
+	reader := s.signIn(s.tokenWithPolicy(`path "secret/metadata/*" { capabilities = ["read", "list"] }`))
+	for range 2 {
+		reader.get("/ui/secrets?path=secret/many/").want(200, "list on secret/detailed-metadata/many/")
+	}
+	s.api("DELETE", "sys/quotas/rate-limit/kv", nil)
+
 	const tokens = 210
 	for range tokens {
 		s.issueToken(obj{"display_name": "batchjob", "policies": []string{"dba"}})
 	}
-	root := s.signIn(s.Root)
 	first := root.get("/ui/policies/holders?name=dba").want(200, "The review is not complete").Body
 	next := regexp.MustCompile(`rel="next" href="([^"]+)"`).FindStringSubmatch(first)
 	if next == nil {

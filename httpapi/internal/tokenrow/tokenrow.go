@@ -67,5 +67,5 @@ func OwnerLabel(rq *request.Context, rec *token.Record) string {
 	if rec.Login.Entity != rq.Caller.Login.Entity && !rq.EnteredBySudo() {
 		return ""
 	}
-	return rq.Node.OwnerLabel(rec)
+	return cmp.Or(rq.Node.OwnerLabel(rec), rq.Scope().EntityLabel(rec.Login.Entity)) // the owner may be from above
 }

@@ -63,32 +63,6 @@ func KeyInfo[T any](c *page.Context, path page.APIPath, query url.Values) (map[s
 	return list.Info, err
 }
 
-// ReadEach reads the rows of a page that the user may read, for a list whose route has only names. It stops at
-// the first failure, such as a rate limit, and reads nothing if a budget would pay for each row.
-func ReadEach[T any](c *page.Context, paths map[string]page.APIPath) map[string]*T {
-	if c.Session.Metered || len(paths) == 0 {
-		return nil
-	}
-	names := slices.Sorted(maps.Keys(paths))
-	needs := make([]page.Permission, len(names))
-	for i, name := range names {
-		needs[i] = page.Need(paths[name].String(), "read")
-	}
-	rows := map[string]*T{}
-	for i, allowed := range c.CanEach(needs...) { // refused reads would fill the audit trail
-		if !allowed {
-			continue
-		}
-		row := new(T)
-		if err := c.Read(paths[names[i]], nil, row); err == nil {
-			rows[names[i]] = row
-		} else if page.Status(err) != http.StatusNotFound {
-			break
-		}
-	}
-	return rows
-}
-
 // CanCreate reports whether the user can write to at least one name below parent. A policy may
 // allow only some names, such as team-*, so the check also asks for each pattern of the user's
 // rules.

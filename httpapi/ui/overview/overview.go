@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine/event"
@@ -135,8 +136,9 @@ type recentEvent struct {
 
 // TokenLabel names the token of the event, which must have one.
 func (e recentEvent) TokenLabel() string {
-	t := wire.TokenData{DisplayName: e.Token.DisplayName, Path: e.Token.Path, Role: e.Token.Role, Meta: e.Token.Meta}
-	return t.Label(e.Token.Owner.Name)
+	t := wire.TokenData{DisplayName: e.Token.DisplayName, Role: e.Token.Role, Meta: e.Token.Meta}
+	t.Path = strings.TrimPrefix(e.Token.Path, e.Namespace)
+	return t.Label(strings.TrimPrefix(e.Token.Owner.Name, e.Namespace))
 }
 
 // Tone returns the class of the event's badge.

@@ -12,7 +12,8 @@ import (
 type list struct {
 	Listing  catalog.Listing
 	Inactive map[string]bool
-	// Counts has no holders unless Counted is set.
+	// Counts is empty unless Counted is set. The page reads no single policies instead, because a read for
+	// each row would exhaust the viewer's rate limit.
 	Counts  wire.PolicyCounts
 	Counted bool
 
@@ -32,27 +33,10 @@ func showList(c *page.Context) error {
 	if l.CanReview { // after an error, the page is usable without the numbers
 		l.Counted = c.Read(page.Path(wire.AccessHoldersPath).Sudo(), page.Parameters("counts", "true"), &l.Counts) == nil
 	}
-	if !l.Counted {
-		l.readExpirations(c)
-	}
 	return c.Render(page.View{
 		Template: "list", Title: "Policies", Found: l.Listing.Matches > 0, Data: l,
 		Assets: []string{"list.css"},
 	})
-}
-
-// readExpirations reads the policies of the page one by one.
-func (l *list) readExpirations(c *page.Context) {
-	paths := map[string]page.APIPath{}
-	for _, name := range l.Listing.Names {
-		if builtIn[name] == "" {
-			paths[name] = listPath.JoinNested(name)
-		}
-	}
-	l.Counts.Policies = map[string]*wire.PolicyCount{}
-	for name, p := range catalog.ReadEach[struct{ Expiration time.Time }](c, paths) {
-		l.Counts.Policies[name] = &wire.PolicyCount{Readable: true, Expiration: p.Expiration}
-	}
 }
 
 // End returns the expiration of a policy. It is zero for none, and nil if the user may not know it.

@@ -24,9 +24,13 @@ type folder struct {
 	At        location
 	Search    string
 	Names     []string
-	Summaries map[string]*summary // of the secrets whose metadata the user may read
-	After     string              // the name after which the next page starts, if there is one
-	Continued bool                // this is not the first page
+	After     string // the name after which the next page starts, if there is one
+	Continued bool   // this is not the first page
+
+	Summaries    map[string]*summary // of the secrets whose metadata the user may read
+	ForSummaries string              // the permission for them, if the user lacks it
+	before       string              // the name before the first one of the page
+	span         int                 // names from the first one to the last, with those that a search has skipped
 
 	CanCreate, CanMove, CanErase bool
 
@@ -44,7 +48,7 @@ func showFolder(c *page.Context, at location) error {
 		return err
 	}
 	if at.Versioned() && len(f.Names) > 0 {
-		f.Summaries = readSummaries(c, f)
+		f.readSummaries(c)
 	}
 	f.CanCreate = catalog.CanCreate(c, at.route("data"))
 	if len(f.Names) > 0 { // one name stands for all; the dry run checks each
@@ -63,18 +67,25 @@ func (f *folder) list(c *page.Context) error {
 	if search != "" {
 		batch = searchBatch
 	}
+	passed := 0 // names from the first match on
 	for searched := 0; searched < maxSearched; searched += batch {
 		names, err := listNames(c, f.At, after, batch)
 		if err != nil {
 			return err
 		}
 		for _, name := range names {
+			if len(f.Names) == 0 {
+				f.before = after
+				passed = 0
+			}
+			passed++
 			if strings.Contains(strings.ToLower(name), search) {
 				if len(f.Names) == pageSize {
 					f.After = after
 					return nil
 				}
 				f.Names = append(f.Names, name)
+				f.span = passed
 			}
 			after = name
 		}

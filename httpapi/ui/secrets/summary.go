@@ -25,23 +25,16 @@ func (s *summary) Current() *version {
 	return &v
 }
 
-// readSummaries describes the secrets on a page. One detailed list does that, unless the user lacks that
-// route, or a search has skipped names. The page is usable without them, so errors only leave them out.
-func readSummaries(c *page.Context, f *folder) map[string]*summary {
+// readSummaries describes the secrets on a page with one detailed list. A read for each row would exhaust the
+// viewer's rate limit. The page is usable without the summaries, so an error only leaves them out.
+func (f *folder) readSummaries(c *page.Context) {
 	detailed := f.At.route("detailed-metadata")
-	if f.Search == "" && c.Can(page.Need(strings.TrimSuffix(detailed.String(), "/")+"/", "list")) {
-		query := page.Parameters("limit", strconv.Itoa(len(f.Names)), "after", c.Query("after"))
-		if summaries, err := catalog.KeyInfo[*summary](c, detailed, query); err == nil {
-			// The entries of folders and of withheld secrets are empty.
-			maps.DeleteFunc(summaries, func(_ string, s *summary) bool { return s.Versions == nil })
-			return summaries
-		}
+	if need := page.Need(strings.TrimSuffix(detailed.String(), "/")+"/", "list"); !c.Can(need) {
+		f.ForSummaries = need.Explain()
+		return
 	}
-	paths := map[string]page.APIPath{}
-	for _, name := range f.Names {
-		if child := f.At.Child(name); !child.IsFolder() {
-			paths[name] = child.route("metadata")
-		}
-	}
-	return catalog.ReadEach[summary](c, paths)
+	query := page.Parameters("limit", strconv.Itoa(min(f.span, 10*pageSize)), "after", f.before)
+	f.Summaries, _ = catalog.KeyInfo[*summary](c, detailed, query)
+	// The entries of folders and of withheld secrets are empty.
+	maps.DeleteFunc(f.Summaries, func(_ string, s *summary) bool { return s == nil || s.Versions == nil })
 }

@@ -1,7 +1,6 @@
 package tokenui
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -38,8 +37,10 @@ func (t token) Name() string { return t.Label(t.OwnerLabel) }
 
 // Origin returns the owner or else the role, unless Name tells it.
 func (t token) Origin() string {
-	if owner := cmp.Or(t.OwnerLabel, t.Owner); !strings.HasSuffix(t.Name(), owner) {
-		return owner
+	// The text of a chosen name proves nothing, so ask whether the name depends on the owner.
+	tellsOwner := t.Name() == t.OwnerLabel || t.Name() != t.Label("")
+	if t.OwnerLabel != "" && !tellsOwner {
+		return t.OwnerLabel
 	}
 	if t.Role != "" && !strings.HasPrefix(t.Name(), t.Role+" ") {
 		return "role " + t.Role
