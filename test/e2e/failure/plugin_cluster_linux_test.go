@@ -42,6 +42,7 @@ func wantWithin(t *testing.T, what string, took, limit time.Duration) {
 type pluginCluster struct {
 	*cluster
 	directory string
+	archive   string // a folder that lasts as long as the nodes, which a subtest's does not
 	binary    plugin.Binary
 	link      *grovetest.Link
 }
@@ -53,7 +54,7 @@ func startWithPlugin(t *testing.T, storage ...string) *pluginCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &pluginCluster{directory: t.TempDir(), link: new(grovetest.Link)}
+	c := &pluginCluster{directory: t.TempDir(), archive: t.TempDir(), link: new(grovetest.Link)}
 	c.binary = plugintest.Install(t, c.directory)
 	t.Cleanup(c.link.Close)
 	if !*pluginsFull {

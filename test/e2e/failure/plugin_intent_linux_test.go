@@ -54,7 +54,7 @@ func testAbandonedRequests(t *testing.T, c *pluginCluster) {
 func testRestoreOfARunningRequest(t *testing.T, c *pluginCluster) {
 	outside, nd, dir := c.mountEngine("restored"), c.Nodes[0], t.TempDir()
 	backup := filepath.Join(dir, "backup")
-	c.Write("sys/storage/raft/archive/config", map[string]any{"storage_type": "local", "path_prefix": filepath.Join(dir, "archive")})
+	c.Write("sys/storage/raft/archive/config", map[string]any{"storage_type": "local", "path_prefix": c.archive})
 	for _, source := range []string{"backup", "moment"} {
 		request := c.callInBackground(nd, "GET", "restored/creds/"+source+"?fault=hold", nil)
 		c.awaitHeld(outside, 1)
