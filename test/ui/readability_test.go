@@ -33,6 +33,12 @@ func TestPagesNamePeople(t *testing.T) {
 		want(200, ">userpass:ops<").wantNo(">entity_")
 	root.get("/ui/entities").want(200, ">approle:billing<").wantNo(">entity_")
 
+	s.api("POST", "sys/namespaces/red", nil)
+	s.api("POST", "red/sys/auth/userpass", obj{"type": "userpass"})
+	s.api("POST", "red/auth/userpass/users/lea", obj{"password": "pw"})
+	s.api("POST", "red/auth/userpass/login/lea", obj{"password": "pw"})
+	root.get("/ui/").want(200, ">userpass:lea<").wantNo("entity_")
+
 	for range 8 { // with fewer trees, the page draws them and lists no owners
 		s.api("POST", "auth/token/create-orphan", obj{})
 	}

@@ -159,7 +159,7 @@ func (s *session) refusalRemedies(ctx context.Context, command string, refusal *
 			fmt.Sprintf("The token does not work in this namespace. If it is a team's token, name the team's namespace "+
 				"in %s. To learn that name, run: %s",
 				cmp.Or(s.flagOrVariable("NAMESPACE", "namespace"), "VAULT_NAMESPACE or -namespace"), why),
-			"If the namespace is right, the token is bound to other addresses: ask its creator.",
+			"If that is refused too, the token may be bound to other addresses: ask its creator.",
 		}
 	case err != nil, builtInMount.MatchString(path), mounts.serves(path):
 		return []string{askWhy}

@@ -136,9 +136,8 @@ type recentEvent struct {
 
 // TokenLabel names the token of the event, which must have one.
 func (e recentEvent) TokenLabel() string {
-	t := wire.TokenData{DisplayName: e.Token.DisplayName, Role: e.Token.Role, Meta: e.Token.Meta}
-	t.Path = strings.TrimPrefix(e.Token.Path, e.Namespace)
-	return t.Label(strings.TrimPrefix(e.Token.Owner.Name, e.Namespace))
+	t := wire.TokenData{DisplayName: e.Token.DisplayName, Path: e.Token.Path, Role: e.Token.Role, Meta: e.Token.Meta}
+	return t.Label(strings.TrimPrefix(e.Token.Owner.Name, e.Token.NamespacePath))
 }
 
 // Tone returns the class of the event's badge.
