@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-ini/ini"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
 )
 
 // roleTimeout bounds a request for the credentials of a role. Outside AWS, nothing answers it.

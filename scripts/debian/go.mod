@@ -2,7 +2,7 @@
 // need their dependencies.
 module github.com/tokengrove/grove/scripts/debian
 
-go 1.26.4
+go 1.27.0
 
 tool (
 	github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod

@@ -112,7 +112,7 @@ var libraries = map[string][]string{
 	// S3 with its signatures, retries and multipart uploads; much lighter than the SDK of AWS.
 	"github.com/minio/minio-go": {"cluster/s3"},
 	// The shared files of AWS; minio-go depends on it.
-	"github.com/go-ini/ini": {"cluster/s3"},
+	"gopkg.in/ini.v1": {"cluster/s3"},
 	// An S3 server in the process of a test.
 	"github.com/johannesboyne/gofakes3": {"tests"},
 	// Deterministic encoding, strict decoding.
@@ -149,8 +149,6 @@ var libraries = map[string][]string{
 	"github.com/xlab/treeprint": {"cmd"},
 	// Positions in JSON configurations.
 	"github.com/tailscale/hujson": {"cmd", "internal/configtext"},
-	// The source of encoding/json/v2, which reads the parts of a combined request in one pass.
-	"github.com/go-json-experiment/json": {"httpapi/internal/combinedapi"},
 	// Quantiles in bounded memory.
 	"github.com/HdrHistogram": {"cmd"},
 	// -format=yaml, label selectors, the prose of the reference.
