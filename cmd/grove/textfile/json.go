@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/tokengrove/grove/internal/configtext"
 )
@@ -21,7 +22,13 @@ func DecodeJSONObject(text string, into *map[string]any) error {
 	d.UseNumber()
 	err := d.Decode(into)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return failAt(min(len(text), int(syntax.Offset)-1), syntax.Error())
+		read := text[:min(len(text), int(syntax.Offset))] // ends with the wrong character or sequence
+		if strings.HasPrefix(syntax.Error(), "invalid escape sequence") {
+			// The library quotes the sequence, which may be a part of a password.
+			return failAt(strings.LastIndexByte(read, '\\'), "invalid escape sequence in string")
+		}
+		_, size := utf8.DecodeLastRuneInString(read)
+		return failAt(len(read)-size, syntax.Error())
 	}
 	switch {
 	case errors.Is(err, io.EOF):
