@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/certparse"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -51,7 +52,7 @@ func parseCertificates(text string) ([]*x509.Certificate, error) {
 		if block, rest = pem.Decode(rest); block == nil {
 			break
 		}
-		c, err := x509.ParseCertificate(block.Bytes)
+		c, err := certparse.Certificate(block.Bytes)
 		if err != nil || block.Type != "CERTIFICATE" {
 			return nil, fmt.Errorf("block %d, a %s, is not a valid certificate", len(all)+1, block.Type)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 // digest identifies a certificate, or a subject.
@@ -167,7 +168,7 @@ func (s *trustStore) rootsFor(sent []*x509.Certificate) (*x509.CertPool, error) 
 	pool := x509.NewCertPool()
 	for subject := range subjects { // order: the pool separates the subjects
 		for _, der := range s.roots[subject] {
-			c, err := x509.ParseCertificate(der)
+			c, err := certparse.Certificate(der)
 			if err != nil {
 				return nil, err
 			}

@@ -1,11 +1,11 @@
 package event
 
 import (
-	"crypto/x509"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 // Certificate describes a certificate or an issuer in lists and notices.
@@ -42,7 +42,7 @@ func NewCertificate(v fsm.ScopeView, c *fsm.ListedCertificate) *Certificate {
 		Lease: c.Lease, Accessor: c.Accessor,
 	}
 	if d.IsCA = c.IsIssuer; !d.IsCA && c.Role == "" { // no role issues a CA
-		parsed, err := x509.ParseCertificate(c.Bytes)
+		parsed, err := certparse.Certificate(c.Bytes)
 		d.IsCA = err == nil && parsed.IsCA
 	}
 	if c.RevokedAt != 0 {

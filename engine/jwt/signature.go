@@ -15,6 +15,7 @@ import (
 
 	jose "github.com/go-jose/go-jose/v4"
 
+	"github.com/tokengrove/grove/internal/certparse"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -93,7 +94,7 @@ func parsePublicKey(text string) (crypto.PublicKey, error) {
 		key, err = x509.ParsePKCS1PublicKey(block.Bytes)
 	case "CERTIFICATE":
 		var c *x509.Certificate
-		if c, err = x509.ParseCertificate(block.Bytes); err == nil {
+		if c, err = certparse.Certificate(block.Bytes); err == nil {
 			key = c.PublicKey
 		}
 	default:

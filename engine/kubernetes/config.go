@@ -16,6 +16,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/certparse"
 	"github.com/tokengrove/grove/internal/detach"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
@@ -160,7 +161,7 @@ func parseKey(text string) (crypto.PublicKey, error) {
 	}
 	key, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {
-		cert, e := x509.ParseCertificate(block.Bytes)
+		cert, e := certparse.Certificate(block.Bytes)
 		if e != nil {
 			return nil, errNoKey
 		}

@@ -39,6 +39,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"github.com/jackc/pgx":                            oneOf(`Identifier|PgError|\*Pool|\*(Conn)?Config|NewWithConfig|(New)?Frontend`),
 
 	module + "/internal":            noName,
+	module + "/internal/certparse":  oneOf(`.*`),
 	module + "/internal/configtext": oneOf(`.*`),
 	module + "/internal/detach":     oneOf(`.*`),
 	module + "/internal/fairqueue":  oneOf(`.*`),

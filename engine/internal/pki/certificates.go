@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/certlife"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 // recordOf describes a certificate for the table of the cluster.
@@ -145,7 +146,7 @@ func listDetails(ctx context.Context, rq *engine.Request) (*engine.Response, err
 			return nil, engine.Unreachable("the detailed list needs too long: use limit and after")
 		}
 		stored, _ := rq.Certificates.Find(serial)
-		if c, err := x509.ParseCertificate(stored.Bytes); err == nil { // or else it has just expired
+		if c, err := certparse.Certificate(stored.Bytes); err == nil { // or else it has just expired
 			spec, _ := specOf(c.PublicKey)
 			if spec.Type == keyEd25519 {
 				spec.Bits = 256

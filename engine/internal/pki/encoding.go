@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/certparse"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -93,7 +94,7 @@ func parseCertificate(b *pem.Block) (*x509.Certificate, error) {
 	if len(b.Bytes) > maxDERBytes {
 		return nil, engine.Invalid("a certificate may have %d bytes, got %d", maxDERBytes, len(b.Bytes))
 	}
-	c, err := x509.ParseCertificate(b.Bytes)
+	c, err := certparse.Certificate(b.Bytes)
 	if err != nil {
 		return nil, engine.Invalid("cannot parse the certificate: %.200s", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/certlife"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 var (
@@ -240,7 +241,7 @@ func speaksForIssuer(c *x509.Certificate) bool {
 
 // parse checks a signed draft that has extensions of the caller.
 func (d *draft) parse() (*x509.Certificate, error) {
-	c, err := x509.ParseCertificate(d.Raw)
+	c, err := certparse.Certificate(d.Raw)
 	if err != nil {
 		return nil, engine.Invalid("the certificate would not be valid: %.200s", err)
 	}

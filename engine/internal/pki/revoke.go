@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/certlife"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 var (
@@ -94,7 +95,7 @@ func (a *authority) certificateToRevoke(rq *engine.Request) (*x509.Certificate, 
 		return nil, "", engine.Invalid("certificate with serial %s not found: "+
 			"check the number and the mount; if its role has no_store, send it in the field certificate", serial)
 	}
-	c, err := x509.ParseCertificate(stored.Bytes)
+	c, err := certparse.Certificate(stored.Bytes)
 	return c, signerID(stored.Issuer), err
 }
 

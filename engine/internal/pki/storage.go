@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -14,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/engine/internal/certlife"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 // Every change of an issuer or a key also writes authorityEntry. A request therefore reads only that
@@ -106,7 +106,7 @@ func decodeIssuer(entry string, stored []byte) (*issuer, error) {
 	if err != nil {
 		return nil, err
 	}
-	cert, err := x509.ParseCertificate(i.DER)
+	cert, err := certparse.Certificate(i.DER)
 	if err != nil {
 		return nil, fmt.Errorf("decoding issuer %s: %w", i.ID, err)
 	}

@@ -7,7 +7,6 @@ package authority
 
 import (
 	"bytes"
-	"crypto/x509"
 	"iter"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 // identity is the subject and the key of a CA, which all its certificates share.
@@ -22,7 +22,7 @@ type identity string
 
 // identityOf returns "" for any bytes but the X.509 certificate of a CA.
 func identityOf(der []byte) identity {
-	c, err := x509.ParseCertificate(der)
+	c, err := certparse.Certificate(der)
 	if err != nil || !c.IsCA {
 		return ""
 	}

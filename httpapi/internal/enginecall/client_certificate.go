@@ -2,7 +2,6 @@ package enginecall
 
 import (
 	"crypto/sha256"
-	"crypto/x509"
 	"iter"
 	"slices"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/certparse"
 )
 
 // certificateAuthority is an engine whose certificates can log in.
@@ -44,7 +44,7 @@ func findCertificateRows(rq *request.Context, ref engine.CertificateRef) (rows [
 
 // refersTo also accepts the digest of the whole certificate; see chainOfLogin.
 func refersTo(ref engine.CertificateRef, der []byte) bool {
-	c, err := x509.ParseCertificate(der)
+	c, err := certparse.Certificate(der)
 	if err != nil {
 		return false
 	}
