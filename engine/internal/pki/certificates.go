@@ -153,7 +153,7 @@ func listDetails(ctx context.Context, rq *engine.Request) (*engine.Response, err
 			}
 			info[serial.String()] = map[string]any{
 				"common_name": c.Subject.CommonName, "dns_names": slices.Clone(c.DNSNames[:min(5, len(c.DNSNames))]),
-				"issuer": c.Issuer.String(), "key_type": cmp.Or(spec.Type, "unknown"), "key_bits": spec.Bits,
+				"issuer": distinguishedName(c.Issuer), "key_type": cmp.Or(spec.Type, "unknown"), "key_bits": spec.Bits,
 				"not_before": c.NotBefore.Format(time.RFC3339), "not_after": c.NotAfter.Format(time.RFC3339),
 			}
 		}

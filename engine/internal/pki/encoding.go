@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"crypto"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -135,6 +137,19 @@ func parseCSR(rq *engine.Request) (csr *x509.CertificateRequest, spec keySpec, e
 	}
 	spec, err = specOf(csr.PublicKey)
 	return csr, spec, err
+}
+
+// distinguishedName is name.String, but writes the value of an attribute without a short name in hex, as in
+// "1.2.840.113549.1.9.1=#0c03614062". Clients may compare the text, and pkix has changed it with Go 1.27.
+func distinguishedName(name pkix.Name) string {
+	type opaque string // pkix writes only a plain string as text
+	name.Names = slices.Clone(name.Names)
+	for i, attribute := range name.Names {
+		if text, ok := attribute.Value.(string); ok {
+			name.Names[i].Value = opaque(text)
+		}
+	}
+	return name.String()
 }
 
 // colonHex writes bytes as in "1f:02:a3".

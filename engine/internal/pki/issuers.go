@@ -115,8 +115,8 @@ func listIssuers(a *authority, rq *engine.Request) (*engine.Response, error) {
 	for _, i := range a.Issuers {
 		info[string(i.ID)] = map[string]any{
 			"issuer_name": i.Name, "is_default": i.ID == a.DefaultIssuer, "key_id": i.keyID(),
-			"serial_number": colonHex(i.cert.SerialNumber.Bytes()), "subject": i.cert.Subject.String(),
-			"issuer": i.cert.Issuer.String(), "not_after": i.cert.NotAfter.Format(time.RFC3339),
+			"serial_number": colonHex(i.cert.SerialNumber.Bytes()), "subject": distinguishedName(i.cert.Subject),
+			"issuer": distinguishedName(i.cert.Issuer), "not_after": i.cert.NotAfter.Format(time.RFC3339),
 			"revoked": i.RevokedAt != 0,
 		}
 	}
