@@ -82,6 +82,7 @@ func TestProxyProtocol(t *testing.T) {
 		"another peer":        {proxyProtocol{allowAuthorized, []string{"192.0.2.1"}}, header, "127.0.0.1:"},
 		"no header":           {proxyProtocol{denyUnauthorized, []string{"127.0.0.1"}}, "", "127.0.0.1:"},
 		"an unknown client":   {proxyProtocol{useAlways, nil}, "PROXY UNKNOWN\r\n", "127.0.0.1:"},
+		"nginx's mixed line":  {proxyProtocol{useAlways, nil}, "PROXY TCP6 2001:db8::7 127.0.0.1 5000 8200\r\n", "[2001:db8::7]:"},
 		"the protocol is off": {proxyProtocol{"", []string{"127.0.0.1"}}, header, "400 Bad Request"},
 	} {
 		addr := serveHTTP(t, listenerConfig{proxyProtocol: c.options}, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.RemoteAddr) })
@@ -89,6 +90,15 @@ func TestProxyProtocol(t *testing.T) {
 		if _, got := cmdtest.ReadResponse(t, r); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestOnlyTheSizeOfHeadersIsLimited(t *testing.T) {
+	t.Parallel()
+	addr := serveHTTP(t, listenerConfig{}, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, len(r.Header["A"])) })
+	_, r := cmdtest.SendRaw(t, addr, "GET / HTTP/1.1\r\nHost: a\r\n"+strings.Repeat("A:\r\n", 16000)+"\r\n")
+	if _, got := cmdtest.ReadResponse(t, r); got != "16000" {
+		t.Errorf("got %q, want 16000 values", got)
 	}
 }
 

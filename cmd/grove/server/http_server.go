@@ -81,7 +81,9 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 		ConnContext:    connectionContext,
 		ConnState:      trackIdleness,
 		MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog:       in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		// Only the bytes are limited, and each value takes at least one.
+		MaxHeaderValueCount: maxHeaderBytes,
+		ErrorLog:            in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	if c.extAuthz != nil {
 		s.Handler, s.Protocols = extauthz.NewHandler(api, c.extAuthz.Gateway), new(http.Protocols)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/pires/go-proxyproto"
@@ -21,6 +22,10 @@ const (
 	allowAuthorized  = "allow_authorized"  // the header of an unauthorized peer is ignored
 	denyUnauthorized = "deny_unauthorized" // the connection of an unauthorized peer is closed
 )
+
+// acceptMixedFamilies allows an IPv4 address in a TCP6 line, which nginx sends if only one of the two addresses
+// is IPv6. The library has this option only for the whole process, and it must not change while a listener runs.
+var acceptMixedFamilies = sync.OnceFunc(func() { proxyproto.V1AcceptIPv4InTCP6 = true })
 
 // proxyProtocol holds a listener's proxy_protocol_* options. The zero value turns the protocol off.
 type proxyProtocol struct {
@@ -62,6 +67,7 @@ func (p proxyProtocol) wrap(l net.Listener, timeout time.Duration) net.Listener 
 	if p.Behavior == "" {
 		return l
 	}
+	acceptMixedFamilies()
 	return &proxyproto.Listener{
 		Listener: l, ReadHeaderTimeout: timeout, ConnPolicy: p.policy, ValidateHeader: requireTCPClient,
 	}

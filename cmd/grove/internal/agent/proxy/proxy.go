@@ -80,6 +80,7 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener, c config.Listener) er
 	server := &http.Server{
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.handle(w, r, &c) }),
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute, ErrorLog: p.reverse.ErrorLog,
+		MaxHeaderValueCount: http.DefaultMaxHeaderBytes, // only the bytes are limited, as at the server
 	}
 	defer server.Close()
 	ended := make(chan error, 1)
