@@ -37,7 +37,7 @@ func readProfile(rq *request.Context) (*wire.Response, error) {
 		p := pprof.Lookup(name)
 		if p == nil {
 			return nil, apierror.New(http.StatusNotFound, "no profile "+name+
-				": allocs, block, goroutine, heap, mutex, threadcreate, profile and trace are allowed")
+				": allocs, block, goroutine, goroutineleak, heap, mutex, threadcreate, profile and trace are allowed")
 		}
 		err = p.WriteTo(&b, int(rq.Fields.Integer("debug")))
 	}

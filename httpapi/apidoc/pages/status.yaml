@@ -183,8 +183,8 @@ routes:
     summary: Returns a profile of this node's process for `go tool pprof`, or a trace for `go tool
       trace`.
     parameters:
-      profile: (example heap) One of `allocs`, `block`, `goroutine`, `heap`, `mutex`,
-        `threadcreate`, `trace`, and `profile` for the CPU.
+      profile: (example heap) One of `allocs`, `block`, `goroutine`, `goroutineleak`, `heap`,
+        `mutex`, `threadcreate`, `trace`, and `profile` for the CPU.
       seconds: (default 30) The duration of a CPU profile or a trace, at most five minutes.
       debug: (default 0) With 1 or 2, the other profiles are readable text.
     content: [application/octet-stream, text/plain]
