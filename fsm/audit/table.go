@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -128,7 +129,7 @@ func (t *Table) Check() error {
 		}
 	}
 	for i, h := range t.Headers {
-		if h.Name == "" || h.Name != strings.ToLower(h.Name) || (i > 0 && t.Headers[i-1].Name >= h.Name) {
+		if h.Name == "" || h.Name != unicode15.ToLower(h.Name) || (i > 0 && t.Headers[i-1].Name >= h.Name) {
 			return fmt.Errorf("audited header %q at place %d", h.Name, i)
 		}
 	}
@@ -151,7 +152,7 @@ func (t *Table) CheckDevice(d Device) error {
 // CheckHeader returns the refusal of a new or changed header, or nil.
 func (t *Table) CheckHeader(h Header) error {
 	switch _, known := t.Header(h.Name); {
-	case h.Name == "" || h.Name != strings.ToLower(h.Name):
+	case h.Name == "" || h.Name != unicode15.ToLower(h.Name):
 		return refusal.New(refusal.InvalidAuditHeader)
 	case !known && len(t.Headers) >= MaxHeaders:
 		return refusal.New(refusal.TooManyAuditHeaders, len(t.Headers), MaxHeaders)

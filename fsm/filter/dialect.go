@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 )
 
 // Dialect is a version of the language. A lock, a notice and a revocation store the dialect of
@@ -36,7 +38,7 @@ func (f *Filter) CheckOriginal() error {
 			return fmt.Errorf("a condition on meta.%.64s would also hold for tokens without that key", c.Key)
 		case c.Field == Policies && c.Operator == Equal && c.Value != c.lower,
 			c.Field == Path && c.Operator == Equal && c.userAt > 0 &&
-				c.Value[c.userAt:] != strings.ToLower(c.Value[c.userAt:]),
+				c.Value[c.userAt:] != unicode15.ToLower(c.Value[c.userAt:]),
 			c.Field == Policies && c.Operator == Matches && hasCapital(c.Value),
 			c.Field == Path && c.Searches() && hasCapital(afterLogin(c.Value)):
 			return fmt.Errorf("%.64q would be compared with its letter case", c.Value)
@@ -55,6 +57,6 @@ func afterLogin(path string) string {
 func hasCapital(pattern string) bool {
 	return !foldFlag.MatchString(pattern) &&
 		slices.ContainsFunc(patternCharacter.FindAllString(pattern, -1), func(s string) bool {
-			return s[0] != '\\' && s != strings.ToLower(s)
+			return s[0] != '\\' && s != unicode15.ToLower(s)
 		})
 }

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 )
 
 // The limits of a regular expression. The original dialect has only the first one.
@@ -41,13 +43,13 @@ func (c *Condition) compilePattern() (err error) {
 
 // compileOriginalPattern falls back on package regexp for a pattern that has no small automaton.
 func (c *Condition) compileOriginalPattern() error {
-	tree, err := parsePattern(c.Value, syntax.Perl)
+	parsed, err := parsePattern(c.Value, syntax.Perl)
 	if err != nil {
 		return err
 	}
-	c.patternSize = patternSize(tree)
-	if c.exact, err = newAutomaton(tree); err != nil {
-		c.fallback, err = regexp.Compile(c.Value)
+	c.patternSize = parsed.size
+	if c.exact, err = newAutomaton(parsed.tree); err != nil {
+		c.fallback, err = regexp.Compile(parsed.text)
 	}
 	return err
 }
@@ -56,25 +58,46 @@ func compileAutomaton(pattern string, flags syntax.Flags) (*automaton, error) {
 	if err := checkPatternText(pattern, flags); err != nil {
 		return nil, err
 	}
-	tree, err := parsePattern(pattern, flags)
+	parsed, err := parsePattern(pattern, flags)
 	if err != nil {
 		return nil, err
 	}
-	return newAutomaton(tree)
+	return newAutomaton(parsed.tree)
 }
 
-func parsePattern(pattern string, flags syntax.Flags) (*syntax.Regexp, error) {
+// parsedPattern is a regular expression with the classes and letter cases of Unicode 15.
+type parsedPattern struct {
+	text string
+	tree *syntax.Regexp
+	size int // of the pattern as its author wrote it
+}
+
+func parsePattern(pattern string, flags syntax.Flags) (*parsedPattern, error) {
 	tree, err := syntax.Parse(pattern, flags)
-	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
-		return nil, fmt.Errorf("want a regular expression: %s", invalid.Code)
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, patternError(err)
 	}
-	if size := patternSize(tree); size > maxPatternSize {
+	size := patternSize(tree)
+	if size > maxPatternSize {
 		return nil, fmt.Errorf("the regular expression has %d elements with its repetitions, at most %d are allowed",
 			size, maxPatternSize)
 	}
-	return tree, nil
+	text, err := unicode15.Pattern(pattern, flags&syntax.FoldCase != 0)
+	if err == nil && text != pattern {
+		tree, err = syntax.Parse(text, flags)
+	}
+	if err != nil {
+		return nil, patternError(err)
+	}
+	return &parsedPattern{text, tree, size}, nil
+}
+
+// patternError leaves the pattern out of a syntax error.
+func patternError(err error) error {
+	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
+		return fmt.Errorf("want a regular expression: %s", invalid.Code)
+	}
+	return err
 }
 
 // patternSize estimates the size of a program without the cost of compiling it.

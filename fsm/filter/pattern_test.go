@@ -16,7 +16,8 @@ func compareWithRegexp(t *testing.T, pattern string, texts ...string) {
 	if err != nil {
 		return
 	}
-	re := regexp.MustCompile(pattern)
+	parsed, _ := parsePattern(pattern, syntax.Perl)
+	re := regexp.MustCompile(parsed.text)
 	for _, text := range texts {
 		want := re.MatchString(text)
 		if got, decided := a.match(text, math.MaxInt); got != want || !decided {
@@ -53,6 +54,28 @@ func FuzzAutomaton(f *testing.F) {
 	f.Fuzz(func(t *testing.T, pattern, text string) { compareWithRegexp(t, pattern, text) })
 }
 
+// Unicode 16 has added U+A7CB as the capital of ɤ.
+func TestConditionsKeepUnicode15(t *testing.T) {
+	for _, tc := range []struct {
+		dialect      Dialect
+		filter, text string
+	}{
+		{Current, `path == "auth/a/login/ɤ"`, "auth/a/login/\ua7cb"},
+		{Current, `path contains "ɤ"`, "auth/a/login/\ua7cb"},
+		{Current, `policies matches "ɤ"`, "\ua7cb"},
+		{Current, "meta.a matches `\\pL`", "\ua7cb"},
+		{Original, "meta.a matches `\\pL|a.{30}b`", "\ua7cb"}, // has no small automaton
+	} {
+		f, err := tc.dialect.Parse(tc.filter)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f.Conditions()[0].MatchText(tc.text) {
+			t.Errorf("%s on %+q: got a match, want none", tc.filter, tc.text)
+		}
+	}
+}
+
 func TestPatternsAreBounded(t *testing.T) {
 	for _, tc := range []struct{ field, pattern, wantError string }{
 		{"meta.a", `^[a-z0-9.]{1,64}@team-a[.]example$`, ""},
@@ -68,6 +91,8 @@ func TestPatternsAreBounded(t *testing.T) {
 		{"meta.a", "[" + strings.Repeat("a", maxPatternLength) + "]", "at most 1024"},
 		{"meta.a", `a.{30}b`, "too complex"},
 		{"meta.a", "", "not empty"},
+		{"meta.a", `\p{Old_Italic}`, "want a regular expression"},
+		{"meta.a", `[\p{^garay}]`, "want a regular expression"},
 	} {
 		_, err := Parse(tc.field + " matches `" + tc.pattern + "`")
 		if (err == nil) != (tc.wantError == "") || err != nil && !strings.Contains(err.Error(), tc.wantError) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 )
 
 // The limits of a plain text.
@@ -60,7 +62,7 @@ func IsPlainText(input string) bool {
 	}
 	_, unknown := findField(words[:1])
 	return unknown != nil &&
-		!slices.ContainsFunc(words, func(word string) bool { return slices.Contains(keywords, strings.ToLower(word)) })
+		!slices.ContainsFunc(words, func(word string) bool { return slices.Contains(keywords, unicode15.ToLower(word)) })
 }
 
 // ErrSecretText is the error for a text that LooksSecret. It does not repeat the text.
@@ -85,7 +87,7 @@ func ParseText(text string) (*Text, error) {
 	}
 	t := &Text{words: words}
 	for _, word := range words {
-		t.lower = append(t.lower, strings.ToLower(word))
+		t.lower = append(t.lower, unicode15.ToLower(word))
 	}
 	return t, nil
 }
@@ -98,7 +100,7 @@ func (t *Text) All() WordSet { return WordSet(uint(1)<<len(t.words) - 1) }
 
 // In returns the words that s contains, in any letter case.
 func (t *Text) In(s string) (found WordSet) {
-	s = strings.ToLower(s)
+	s = unicode15.ToLower(s)
 	for i, word := range t.lower {
 		if strings.Contains(s, word) {
 			found |= 1 << i

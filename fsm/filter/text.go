@@ -3,8 +3,9 @@ package filter
 import (
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 )
 
 // loginNameKeys are the metadata keys in which login methods store the names of users and roles.
@@ -14,14 +15,14 @@ var loginNameKeys = []string{"username", "role", "role_name", "cert_name"}
 // in the names of policies, and in those of the users and roles of login methods. It respects it in
 // mounts, token roles and all other metadata.
 func (c *Condition) prepareNames() {
-	c.lower = strings.ToLower(c.Value)
+	c.lower = unicode15.ToLower(c.Value)
 	c.namesLogin = c.Field == DisplayName || c.Field == MetaValue && slices.Contains(loginNameKeys, c.Key)
 	switch c.Field {
 	case Policies:
 		c.lower = strings.TrimSpace(c.lower)
 	case Path:
 		c.userAt = userOffset(c.Value)
-		c.lowerUser = strings.ToLower(c.Value[c.userAt:])
+		c.lowerUser = unicode15.ToLower(c.Value[c.userAt:])
 	}
 }
 
@@ -90,7 +91,7 @@ func (c *Condition) matchFolded(s string) bool {
 	case Matches:
 		return c.run(c.folded, s)
 	case Contains:
-		return strings.Contains(strings.ToLower(c.head(s)), c.lower)
+		return strings.Contains(unicode15.ToLower(c.head(s)), c.lower)
 	}
 	return equalsLower(s, c.lower)
 }
@@ -102,11 +103,11 @@ func (c *Condition) run(a *automaton, s string) bool {
 	return matches || !decided && c.undecided
 }
 
-// equalsLower reports whether strings.ToLower(s) == lower. It does not allocate.
+// equalsLower reports whether unicode15.ToLower(s) == lower. It does not allocate.
 func equalsLower(s, lower string) bool {
 	for _, r := range s {
 		want, size := utf8.DecodeRuneInString(lower)
-		if size == 0 || unicode.ToLower(r) != want {
+		if size == 0 || unicode15.LowerRune(r) != want {
 			return false
 		}
 		lower = lower[size:]

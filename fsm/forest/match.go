@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -224,7 +225,7 @@ func (b bloomFilter) mayContain(want bloomFilter) bool { return b&want == want }
 // has it, so its bits would only make false positives more likely. Letter case does not count,
 // because some conditions ignore it.
 func labelBits(text string) bloomFilter {
-	text = strings.ToLower(text)
+	text = unicode15.ToLower(text)
 	if text == "default" {
 		return 0
 	}

@@ -7,9 +7,8 @@
 package leasecount
 
 import (
-	"strings"
-
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/quota"
 )
 
@@ -54,10 +53,8 @@ func (q Quota) Footprint() int {
 // Folded returns the form in which selectors are compared. Engines ignore the case of the names of
 // users and roles, so another spelling must not escape a quota.
 func Folded(s quota.Selector) quota.Selector {
-	return quota.Selector{Mount: s.Mount, Suffix: foldCase(s.Suffix), Role: foldCase(s.Role)}
+	return quota.Selector{Mount: s.Mount, Suffix: unicode15.Fold(s.Suffix), Role: unicode15.Fold(s.Role)}
 }
-
-func foldCase(text string) string { return strings.ToLower(strings.ToUpper(text)) }
 
 // Key names the counter of one limit. The CBOR keys are on disk: never reuse one.
 type Key struct {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -99,7 +100,7 @@ func (t *Tally) Match(s Subject) [2]*Counter {
 func (t *Tally) foldSuffix(path string) string {
 	for i := 0; i < len(path) && len(t.mountsWithPaths) > 0; i++ {
 		if path[i] == '/' && t.mountsWithPaths[path[:i+1]] {
-			return path[:i+1] + foldCase(path[i+1:])
+			return path[:i+1] + unicode15.Fold(path[i+1:])
 		}
 	}
 	return path

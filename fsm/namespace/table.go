@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
@@ -24,7 +25,7 @@ var Reserved = []string{"api-lock", "audit", "auth", "cubbyhole", "identity", "r
 func ValidName(name string) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 	return name != "" && len(name) <= MaxName && name[0] != '.' && strings.Trim(name, letters) == "" &&
-		!slices.Contains(Reserved, strings.ToLower(name))
+		!slices.Contains(Reserved, unicode15.ToLower(name))
 }
 
 // LostKey is the key of the metadata that marks a namespace which Grove has made for content without one.

@@ -7,7 +7,8 @@ package quota
 
 import (
 	"strings"
-	"unicode"
+
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 )
 
 // The types of quotas, as the API names them.
@@ -64,12 +65,8 @@ func (s Selector) Same(other Selector) bool { return s.normalized() == other.nor
 // identity, which Grove ignores, and of the paths of applications, which their servers may ignore.
 func (s Selector) normalized() Selector {
 	if s.Mount == Applications || s.Mount == "sys/" || s.Mount == "identity/" || strings.HasPrefix(s.Mount, "auth/") {
-		s.Suffix = foldCase(s.Suffix)
+		s.Suffix = unicode15.Fold(s.Suffix)
 	}
-	s.Role = foldCase(s.Role)
+	s.Role = unicode15.Fold(s.Role)
 	return s
-}
-
-func foldCase(text string) string {
-	return strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, text)
 }

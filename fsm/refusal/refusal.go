@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
@@ -66,7 +67,7 @@ type argument string
 // Format implements fmt.Formatter.
 func (a argument) Format(f fmt.State, verb rune) {
 	if verb == 'q' {
-		fmt.Fprintf(f, fmt.FormatString(f, verb), string(a))
+		io.WriteString(f, unicode15.EscapeAdded(fmt.Sprintf(fmt.FormatString(f, verb), string(a))))
 		return
 	}
 	io.WriteString(f, string(a))

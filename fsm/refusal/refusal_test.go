@@ -89,3 +89,10 @@ func TestCallsMatchTheirTexts(t *testing.T) {
 		t.Errorf("%d reasons, %d of them in use, and %d texts; want equal numbers", len(reasons), len(used), len(texts))
 	}
 }
+
+// A legacy text is part of the state. Go 1.27 prints U+1FAE9, which Go 1.26 escapes.
+func TestArgumentsAreQuotedAsInUnicode15(t *testing.T) {
+	if got, want := fmt.Sprintf("%.2q", argument("ä\U0001fae9b")), `"ä\U0001fae9"`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -93,6 +93,44 @@ var coreCallRule = rule{
 	},
 }
 
+var (
+	// caseFunctions are the functions of the packages strings and bytes that read the tables of Unicode.
+	caseFunctions = []string{"ToLower", "ToUpper", "ToTitle", "Title", "EqualFold"}
+	// stableUnicode are the names of package unicode that mean the same in all of its versions so far.
+	stableUnicode = []string{"IsControl", "IsSpace", "MaxASCII", "MaxRune", "ReplacementChar"}
+)
+
+var unicodeRule = rule{
+	name: "the core keeps one version of Unicode",
+	check: func(f *file) []string {
+		// The automaton must fold like regexp/syntax, whose input is a result of unicode15.Pattern.
+		if !f.isDeterministic() || f.in(fixedUnicode) || f.path == "fsm/filter/automaton.go" {
+			return nil
+		}
+		var found []string
+		for _, n := range f.nodes {
+			sel, ok := n.(*ast.SelectorExpr)
+			if !ok {
+				continue
+			}
+			changesCase := isSelector(n, "strings", caseFunctions) || isSelector(n, "bytes", caseFunctions)
+			readsTable := typeName(sel.X) == "unicode" && !slices.Contains(stableUnicode, sel.Sel.Name)
+			if changesCase || readsTable {
+				found = append(found, f.at(n, "%s.%s changes with Go: use %s", sel.X, sel.Sel.Name, fixedUnicode))
+			}
+		}
+		return found
+	},
+	bad: []snippet{
+		{"fsm/a.go", `var a = strings.ToLower("A")`},
+		{"fsm/quota/a.go", `var a = unicode.IsPrint('a')`},
+	},
+	good: []snippet{
+		{"fsm/a.go", `var a = unicode.IsControl('a')`},
+		{"httpapi/a.go", `var a = strings.ToLower("A")`},
+	},
+}
+
 // isSelector reports whether n is pkg.name with one of the names.
 func isSelector(n ast.Node, pkg string, names []string) bool {
 	sel, ok := n.(*ast.SelectorExpr)

@@ -53,6 +53,9 @@ const orderedMap = "fsm/ordered"
 // pagedMap is the container for tables with millions of rows.
 const pagedMap = "fsm/internal/paged"
 
+// fixedUnicode treats text alike in every release of Go.
+const fixedUnicode = "fsm/internal/unicode15"
+
 // footprints estimates the memory that the leaves count against the budget.
 const footprints = "fsm/footprint"
 
@@ -315,6 +318,8 @@ func mayImport(from, to string) bool {
 		return true
 	case from == "fsm/catalog" && to == "fsm/mount": // a mount names its registration
 		return true
+	case to == fixedUnicode:
+		return strings.HasPrefix(from+"/", "fsm/")
 	case to == pagedMap:
 		return a == "fsm/*" || a == "fsm/internal/*"
 	case a == "fsm/*":

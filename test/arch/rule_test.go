@@ -18,7 +18,7 @@ type snippet struct{ path, source string }
 
 var rules = []rule{
 	importRule, familyRule, libraryRule,
-	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule, versionRule,
+	coreImportRule, coreCallRule, unicodeRule, coreSyntaxRule, registrationRule, numberRule, versionRule,
 	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule, realTimeRule, outsideRule,
 	ownBoundsRule, engineNameRule, aclRule, gateRule, stageRule, scopeRule, bracketRule,
 }

@@ -3,12 +3,12 @@ package entity
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -69,7 +69,7 @@ func (c *Offboard) GoingBack(*core.Machine) core.Outcome {
 // UUID. It compares the metadata "username" without regard to case.
 func OwnersOfUser(f *core.Frozen, mount, user string, now token.Instant) (ids []string) {
 	for login, meta := range f.Forest().LiveView(max(f.Header().At, now)).LoginsAt(mount) {
-		if strings.EqualFold(meta["username"], user) {
+		if unicode15.EqualFold(meta["username"], user) {
 			ids = append(ids, login.Entity)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -53,7 +54,7 @@ func (m missedEntries) add(u *undoNotes, mt *mount.Mount, miss *RecordMiss) (sep
 			continue
 		}
 		if mt.Auth() {
-			m.addName(u, mt, o, strings.ToLower(name), miss.Accessor)
+			m.addName(u, mt, o, unicode15.ToLower(name), miss.Accessor)
 		}
 		m.addName(u, mt, o, name, miss.Accessor)
 		separable = separable || isSeparable(o)

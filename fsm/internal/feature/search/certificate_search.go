@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -38,7 +39,7 @@ func (q *CertificateQuery) matches(c *certificate.Record) bool {
 
 func hasName(c *certificate.Record, lowerPart string) bool {
 	for name := range c.Names {
-		if strings.Contains(strings.ToLower(name), lowerPart) {
+		if strings.Contains(unicode15.ToLower(name), lowerPart) {
 			return true
 		}
 	}
@@ -83,7 +84,7 @@ func (s *Search) Certificates(q CertificateQuery, after string, limit int) (page
 func (s *Search) SelectCertificates(
 	q CertificateQuery, status *leases.CertificateStatus,
 ) iter.Seq2[*certificate.Record, string] {
-	q.Name = strings.ToLower(q.Name)
+	q.Name = unicode15.ToLower(q.Name)
 	paths, roots := map[string]string{}, map[certificate.ID]bool{}
 	for path, mt := range ordered.All(s.mounts) {
 		if q.Mount == "" || q.Mount == path {

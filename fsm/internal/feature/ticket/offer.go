@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -63,7 +64,8 @@ func (o *Offer) grantVersion(m *core.Machine, home namespace.ID, now token.Insta
 	for _, name := range o.Policies {
 		if p, exists := m.Rules.LivePolicy(home.Key(name), m.Now(now)); exists {
 			allowsSlashes := p.Templates != nil && p.Templates.AllowSlashes
-			sum = crc32.Update(sum, crc32.IEEETable, fmt.Appendf(nil, "%q %t %d %s", name, allowsSlashes, len(p.Text), p.Text))
+			quoted := unicode15.EscapeAdded(fmt.Sprintf("%q", name))
+			sum = crc32.Update(sum, crc32.IEEETable, fmt.Appendf(nil, "%s %t %d %s", quoted, allowsSlashes, len(p.Text), p.Text))
 		}
 	}
 	return o.Version() ^ uint64(sum)
