@@ -26,6 +26,7 @@ package approle
 import (
 	"fmt"
 	"io"
+	"uuid"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/folder"
@@ -113,10 +114,10 @@ func roleAlias(rq *engine.Request) string {
 
 // newUUID returns a random (version 4) UUID.
 func newUUID(r io.Reader) (string, error) {
-	var b [16]byte
+	var b uuid.UUID
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return "", fmt.Errorf("reading random bytes: %w", err)
 	}
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]), nil
+	return b.String(), nil
 }

@@ -115,12 +115,12 @@ func (s *session) readCiphertext(args []string) (ciphertext, error) {
 		return ciphertext{inner: text}, nil
 	}
 	s.client.WrapTTL = "" // a wrapped answer would lack the data
-	i := strings.LastIndexByte(text, ':')
-	sealed, err := base64.StdEncoding.DecodeString(text[i+1:])
-	if i < 0 || err != nil || len(sealed) <= maxDirectBytes {
+	inner, encoded, found := strings.CutLast(text, ":")
+	sealed, err := base64.StdEncoding.DecodeString(encoded)
+	if !found || err != nil || len(sealed) <= maxDirectBytes {
 		return ciphertext{}, errors.New("the ciphertext is damaged or incomplete")
 	}
-	return ciphertext{text[:i], sealed}, nil
+	return ciphertext{inner, sealed}, nil
 }
 
 func (s *session) printCiphertext(c ciphertext) error {

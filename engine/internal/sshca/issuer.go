@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"uuid"
 
 	"golang.org/x/crypto/ssh"
 
@@ -41,7 +42,7 @@ type issuer struct {
 // issuerID derives an ID from the key, so that an issuer that is imported again keeps its revocations.
 func issuerID(key ssh.PublicKey) string {
 	sum := sha256.Sum256(key.Marshal())
-	return formatUUID(sum[:])
+	return uuid.UUID(sum[:16]).String()
 }
 
 // authority holds the issuers of a mount.

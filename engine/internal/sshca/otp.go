@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"uuid"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
@@ -94,7 +95,7 @@ func issueOTP(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	if _, err := io.ReadFull(rq.Rand, random[:]); err != nil {
 		return nil, fmt.Errorf("generating a one-time password: %w", err)
 	}
-	password, leaseName := formatUUID(random[:16]), hex.EncodeToString(random[16:])
+	password, leaseName := uuid.UUID(random[:16]).String(), hex.EncodeToString(random[16:])
 	leaseID := rq.Mount.Path + rq.Path + "/" + leaseName
 	ttl := min(cmp.Or(r.TTL, rq.Mount.DefaultTTL), cmp.Or(r.MaxTTL, rq.Mount.MaxTTL), rq.Mount.MaxTTL)
 	return &engine.Response{

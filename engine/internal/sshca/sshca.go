@@ -9,7 +9,6 @@ package sshca
 
 import (
 	_ "embed"
-	"fmt"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -90,9 +89,4 @@ func (e *Engine) Paths() []engine.Path {
 		// A host presents the password instead of a token, so the path has the limits of a login.
 		{Pattern: "verify", Login: true, Fields: engine.Fields{"otp": engine.Text}, Ops: ops{engine.Write: verifyOTP}},
 	}
-}
-
-// formatUUID formats the first 16 bytes of b.
-func formatUUID(b []byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
 }
