@@ -24,6 +24,11 @@ import (
 
 const valueLength = 32
 
+// field supplies the scalars. Sharing uses no discrete logarithm, so a quantum computer does not weaken it.
+//
+//lint:ignore SA1019 released unseal keys are scalars of this group
+var field = group.Ristretto255
+
 // Share is one part of a secret.
 type Share [valueLength + 1]byte
 
@@ -33,7 +38,7 @@ func Split(random io.Reader, shares, threshold int) (secret []byte, all []Share,
 		return nil, nil, fmt.Errorf("%d shares with a threshold of %d: want 1 to %d shares, "+
 			"and a threshold from 1 to their number", shares, threshold, math.MaxUint8)
 	}
-	scalar := group.Ristretto255.RandomNonZeroScalar(random)
+	scalar := field.RandomNonZeroScalar(random)
 	for i, s := range secretsharing.New(random, uint(threshold-1), scalar).Share(uint(shares)) {
 		value, err := s.Value.MarshalBinary()
 		if err != nil {
@@ -59,7 +64,7 @@ func Combine(shares []Share) ([]byte, error) {
 		}
 		seen[s.Index()] = true
 		p := secretsharing.Share{
-			ID: group.Ristretto255.NewScalar().SetUint64(uint64(s.Index())), Value: group.Ristretto255.NewScalar(),
+			ID: field.NewScalar().SetUint64(uint64(s.Index())), Value: field.NewScalar(),
 		}
 		if err := p.Value.UnmarshalBinary(s[:valueLength]); err != nil {
 			return nil, fmt.Errorf("share %d: %w", s.Index(), err)
