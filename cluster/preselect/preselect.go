@@ -21,7 +21,6 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/internal/yield"
 )
 
 // After its own scan, the proposer waits for the other members for at most peerFactor times as
@@ -117,7 +116,10 @@ func (s *Service) scan(ctx context.Context, p *fsm.Preselection) error {
 	case <-s.cfg.Tasks.Done():
 		return fsm.Errorf(fsm.Unavailable, "this node is shutting down")
 	}
-	y := yield.New()
-	defer y.Close()
-	return s.cfg.Replica.Preselect(p, token.InstantOf(s.cfg.Now()), y.Yield)
+	yield := func() {} // a revocation must also work when file descriptors have run out
+	if y, err := newYielder(); err == nil {
+		defer y.close()
+		yield = y.yield
+	}
+	return s.cfg.Replica.Preselect(p, token.InstantOf(s.cfg.Now()), yield)
 }

@@ -55,9 +55,6 @@ type Query struct {
 	Descending bool
 	After      *Position // nil for the first page
 	Limit      int       // with 0, List only counts the matches
-	// Pause, if set, is called between short steps of the scan and of the sort, so that the caller can let
-	// other work run.
-	Pause func()
 }
 
 // Compare orders two positions in the direction of the query.
@@ -85,7 +82,9 @@ type ListEntry struct {
 // List returns a page and the number of matches on all pages, in one scan.
 func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, err error) {
 	p := pageBuilder{view: c, query: &q, counter: env.Counter}
-	p.best = smallest[ListEntry]{limit: q.Limit, compare: p.compare}
+	p.best = smallest[ListEntry]{
+		limit: q.Limit, compare: func(a, b ListEntry) int { return q.Compare(a.Position, b.Position) },
+	}
 	add := p.addByNumber
 	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
 		add = p.addByText
@@ -93,7 +92,6 @@ func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, 
 	}
 	m := newMatcher(c, q.Filter, env)
 	err = m.scan(sampleFirst, m.compileQuery(&q, env), func(b block, matches uint64) {
-		p.step(len(b.nodes))
 		count += bits.OnesCount64(matches)
 		if q.Sort == filter.DisplayName {
 			p.prefetchNames(b, matches)
@@ -133,23 +131,6 @@ type pageBuilder struct {
 	counter Counter
 	best    smallest[ListEntry]
 	texts   []textRank // by the index of the properties or the path
-	steps   int        // since the last pause
-}
-
-// stepsPerPause is the number of tokens or comparisons between two calls of Query.Pause.
-const stepsPerPause = 2048
-
-func (p *pageBuilder) step(n int) {
-	p.steps += n
-	if p.steps >= stepsPerPause && p.query.Pause != nil {
-		p.steps = 0
-		p.query.Pause()
-	}
-}
-
-func (p *pageBuilder) compare(a, b ListEntry) int {
-	p.step(1)
-	return p.query.Compare(a.Position, b.Position)
 }
 
 // textRank caches how an interned text compares with the two ends of the page. The cursor is

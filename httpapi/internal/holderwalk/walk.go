@@ -22,7 +22,6 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
-	"github.com/tokengrove/grove/internal/yield"
 )
 
 // Kinds lists the kinds of holders in the order of a walk.
@@ -38,8 +37,7 @@ type Scope struct {
 	Offers []fsm.Offer // sorted by name
 }
 
-// Holder is one step of a walk. It has the one pointer that belongs to its kind, and is valid only during
-// the visit.
+// Holder is one step of a walk. It has the one pointer that belongs to its kind.
 type Holder struct {
 	Kind     string
 	Home     *Scope
@@ -71,7 +69,6 @@ type Walk struct {
 	steps   int      // left
 	at      Position // of the last visited holder
 	visit   func(*Holder) (more bool)
-	yielder *yield.Yielder
 }
 
 // New returns a walk from the namespace of the request down to last, which is that namespace or lies below it.
@@ -123,8 +120,6 @@ func (w *Walk) Page(kinds []string, after Position, steps int, visit func(*Holde
 }
 
 func (w *Walk) run(kinds []string) (complete bool) {
-	w.yielder = yield.New()
-	defer w.yielder.Close()
 	for i, kind := range Kinds {
 		if i < w.at.Kind || !slices.Contains(kinds, kind) {
 			continue
@@ -156,7 +151,6 @@ func (p *Position) follows(q *Position) bool {
 const bytesPerStep = 16
 
 func (w *Walk) step(at Position, h *Holder) (more bool) {
-	w.yielder.Yield()
 	w.at = at
 	w.steps--
 	if h.Entry != nil {
@@ -227,14 +221,12 @@ func (w *Walk) loginRoles(s *Scope, yield func(string, Holder) bool) {
 
 // tokensInOrder visits the tokens of all scopes by their age. One scan finds as many as there are steps.
 func (w *Walk) tokensInOrder(kind int) (complete bool) {
-	q := forest.Query{Sort: filter.Created, Limit: w.steps, Pause: w.yielder.Yield}
+	q := forest.Query{Sort: filter.Created, Limit: w.steps}
 	if w.at.Kind == kind {
 		q.After = new(w.at.Token)
 	}
 	search := w.Scopes[0].State.Search(w.now)
 	tokens, _, _ := search.View.List(q, search.Env) // only a filter's conditions can fail
-	var rec token.Record                            // one for all tokens, because garbage starts collections that delay other requests
-	var h Holder
 	for _, t := range tokens {
 		at, home := Position{Kind: kind, Token: t.Position}, namespace.Of(search.View.Path(t.Ref))
 		depth := slices.IndexFunc(w.Scopes, func(s *Scope) bool { return s.ID == home })
@@ -242,9 +234,7 @@ func (w *Walk) tokensInOrder(kind int) (complete bool) {
 			w.at = at
 			continue
 		}
-		rec = search.View.Record(t.Ref)
-		h = Holder{Kind: wire.HolderToken, Home: w.Scopes[depth], Token: &rec}
-		if !w.step(at, &h) {
+		if !w.step(at, &Holder{Kind: wire.HolderToken, Home: w.Scopes[depth], Token: new(search.View.Record(t.Ref))}) {
 			return false
 		}
 	}

@@ -1,4 +1,4 @@
-package yield
+package preselect
 
 import (
 	"os"
@@ -11,8 +11,11 @@ import (
 // of them pass before the scheduler notices the input.
 func TestYieldRunsGoroutinesThatWaitForInput(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	y := New()
-	defer y.Close()
+	y, err := newYielder()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer y.close()
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -43,12 +46,12 @@ func TestYieldRunsGoroutinesThatWaitForInput(t *testing.T) {
 }
 
 func TestYieldReturnsWithoutItsPipe(t *testing.T) {
-	closed := New()
-	closed.Close()
-	for _, y := range []*Yielder{closed, {}} {
-		if y.Yield(); y.turnEnds.IsZero() {
-			t.Error("no turn has begun")
-		}
-		y.Close()
+	y, err := newYielder()
+	if err != nil {
+		t.Fatal(err)
+	}
+	y.close()
+	if y.yield(); y.turnEnds.IsZero() {
+		t.Error("no turn has begun")
 	}
 }
