@@ -15,7 +15,9 @@ import (
 func TestRecipesPage(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
-	nd, p := c.Nodes[0], c.OpenPage("docs/recipes.md")
+	// Earlier releases call a group a team.
+	nd, p := c.Nodes[0], c.OpenPage("docs/recipes.md",
+		"# Set up the team", "# Set up the group", "# Join a second team", "# Join a second group")
 	p.Env = append(p.Env, "token="+c.openGatewaysPage().Variable("token"))
 	// run runs an example, after which the tokens in the variables must get the status.
 	run := func(example string, status int, variables ...string) {

@@ -43,6 +43,7 @@ func TestRunbooks(t *testing.T) {
 		"example-archive/production", store.Bucket + "/site", "eu-central-1", "us-east-1",
 		"https://grove.a.example.com:8200", survivor.URL, "https://grove.b.example.com:8200", b.Nodes[0].URL,
 		"https://grove.new.example.com:8200", fresh.Nodes[0].URL, "https://10.0.0.3:8200", a.Nodes[2].URL,
+		"VAULT_TOKEN=$root_of_b", "VAULT_TOKEN=${root_of_b:?}", // earlier releases have the first form
 	}
 	p := a.OpenPage("docs/runbooks.md", replacements...)
 	lostNode := p // earlier releases have this runbook on the same page
