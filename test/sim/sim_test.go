@@ -20,6 +20,14 @@ var (
 	logs  = flag.String("sim.logs", "", "the folder into which TestWriteLogs writes")
 )
 
+// TestApprovalOfALockedRequestIsLocked repeats a seed in which the requester has locked her login before the
+// approval. A replica that had restored a snapshot counted other approvals than the rest.
+func TestApprovalOfALockedRequestIsLocked(t *testing.T) {
+	if _, err := Run(97, 500); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestSim needs 100,000 commands or more: 100 seeds of 500 entries of 1 to 4 commands.
 func TestSim(t *testing.T) {
 	if *runs == 0 {
