@@ -16,7 +16,8 @@ import (
 // The locks of holders have a table of their own, so they take no room from the locks of
 // administrators, and no request evaluates a filter for them. A holder's lock is attached to one
 // token and covers that token's tree. A covered token cannot create children or be orphaned, so the
-// list of covered tokens that LockOwn has passed to forest.HintLock stays complete.
+// list of covered tokens that LockOwn has passed to forest.HintLock stays complete. The only exception
+// is the approval of an access request, which package ticket passes to HintLock itself.
 
 // Bounds of the locks of holders.
 const (
