@@ -85,6 +85,9 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	if parent != 0 {
 		f.nodes.linkChild(parent, r)
 	}
+	if f.MayBeCovered(parent) {
+		f.HintLock(nil, []Ref{r})
+	}
 	f.owners.update(r, firstEntity(rec.Login))
 	f.notifyActive(r, 1)
 	return r, nil

@@ -3,9 +3,9 @@ package forest
 import "iter"
 
 // lockHints remembers the tokens that a holder's lock has covered at some time. tops has the tokens
-// that were locked, and covered has them with their descendants. A request of any other token need
-// not search its ancestors for a lock. A hint may be outdated and may differ between replicas. It
-// only saves work, and never decides a result.
+// that were locked, and covered has them with their descendants, including those that came later.
+// A request of any other token need not search its ancestors for a lock. A hint may be outdated and
+// may differ between replicas. It only saves work, and never decides a result.
 type lockHints struct{ tops, covered refSet }
 
 func (s *refSet) addGrowing(r Ref) {

@@ -15,9 +15,8 @@ import (
 
 // The locks of holders have a table of their own, so they take no room from the locks of
 // administrators, and no request evaluates a filter for them. A holder's lock is attached to one
-// token and covers that token's tree. A covered token cannot create children or be orphaned, so the
-// list of covered tokens that LockOwn has passed to forest.HintLock stays complete. The only exception
-// is the approval of an access request, which package ticket passes to HintLock itself.
+// token and covers that token's tree. LockOwn passes the covered tokens to forest.HintLock, and the
+// forest adds each token that enters the tree later. A covered token cannot be orphaned.
 
 // Bounds of the locks of holders.
 const (

@@ -323,5 +323,8 @@ func (m *Machine) InsertToken(rec *token.Record, parent, holder forest.Ref) (for
 	case err != nil:
 		return 0, refuseBecause(Invalid, refusal.TokenNotCreated, err)
 	}
+	if parent != 0 {
+		m.Tokens.coverChild(ref, parent)
+	}
 	return ref, Result{}
 }

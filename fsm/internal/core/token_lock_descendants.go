@@ -12,8 +12,9 @@ import (
 // for each ancestor, because a holder chooses their number and size. Instead, PutLock selects the
 // trees once, as a revocation does. That set stays correct as long as the lock exists:
 //   - The filter reads only fields that never change.
-//   - A covered token cannot create children, and a later match is locked from its creation on.
-//   - ReturnToken and AttachTree add the tokens that an undo brings back below a locked one.
+//   - A later match is locked from its creation on.
+//   - InsertToken and AttachTree add each token that arrives below a locked one. A locked token cannot
+//     create children, but an undo can bring them back, and another person can approve its request.
 //   - RevokeOrphan refuses a covered token, so no token leaves a covered tree.
 //
 // The set is therefore derived from the state, and snapshots do not contain it.
@@ -26,6 +27,20 @@ func (ts *Tokens) withCoveredTrees(l *CompiledLock, p *forest.Preselection) *Com
 	// Only a filter of the original dialect can be too expensive, and it covers no descendants.
 	trees, _ := ts.SelectTrees(ts.Forest.LiveView(ts.Meta.At), l.Selector.Filter, p)
 	return &CompiledLock{l.Lock, forest.Lock{Filter: l.Selector.Filter, Covered: ts.Forest.TokenSet(trees)}}
+}
+
+// coverChild adds the newest token to each lock that covers the descendants of its parent.
+func (ts *Tokens) coverChild(child, parent forest.Ref) {
+	now := ts.Meta.At
+	for i, l := range ts.FilterLocks {
+		if !l.Descendants || l.expired(now) {
+			continue
+		}
+		if above := ts.subject(parent, now); above.LockedBy(&l.Selector) {
+			ts.FilterLocks = slices.Clone(ts.FilterLocks)
+			ts.FilterLocks[i] = &CompiledLock{l.Lock, l.Selector.Covering(ts.Forest.Token(child))}
+		}
+	}
 }
 
 // ReturnTo implements Dated. It derives the covered tokens again, because a date in a filter may

@@ -23,9 +23,7 @@ func (ts *Tokens) ReleaseKeys(h token.Hash, keys *Rotation) bool {
 	return release(keys.Key) && release(keys.Previous) && !ts.Rotations.LineageTaken(keys)
 }
 
-// ReturnToken is InsertToken for a token that has lived before. Call ReleaseKeys first. Unlike a
-// new token, a returning one can enter a locked tree, so ReturnToken adds it to the tokens that the
-// locks of its ancestors cover.
+// ReturnToken is InsertToken for a token that has lived before. Call ReleaseKeys first.
 func (m *Machine) ReturnToken(rec *token.Record, parent forest.Ref, keys *Rotation, own []HolderLock) (forest.Ref, Result) {
 	ts := &m.Tokens
 	if r, ok := ts.CheckRoom(rec); !ok {
@@ -47,15 +45,9 @@ func (m *Machine) ReturnToken(rec *token.Record, parent forest.Ref, keys *Rotati
 		l.Ref = ref
 		ts.HolderLocks.Put(&l)
 	}
-	if len(own) > 0 || ts.Forest.MayBeCovered(parent) {
+	if len(own) > 0 {
 		refs := []forest.Ref{ref}
 		ts.Forest.HintLock(refs, refs)
-	}
-	for i, l := range ts.FilterLocks {
-		if l.Descendants && parent != 0 && new(ts.subject(parent, ts.Meta.At)).LockedBy(&l.Selector) {
-			ts.FilterLocks = slices.Clone(ts.FilterLocks)
-			ts.FilterLocks[i] = &CompiledLock{l.Lock, l.Selector.Covering(ts.Forest.Token(ref))}
-		}
 	}
 	return ref, Result{}
 }

@@ -33,9 +33,6 @@ func issue(m *core.Machine, x *core.ApplyContext, t ticket, parent forest.Ref, t
 	}
 	r := insertChild(m, x, rec, parent)
 	if r.Code == 0 {
-		if f.MayBeCovered(parent) { // an approval, unlike any other child, can join a tree that its holder has locked
-			f.HintLock(nil, []forest.Ref{f.Find(t.Hash)})
-		}
 		t.Login = login.Accessor
 		t.Deadline = r.Token.Deadline
 		ticketsOf(m).put(&t)

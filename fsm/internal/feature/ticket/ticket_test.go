@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/holder"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
@@ -130,12 +131,12 @@ func TestCollectedTokenHasTheOfferAndTheRestrictionsOfItsLogin(t *testing.T) {
 	}
 	o.WantRefused(core.NotFound, "no such access request", o.CollectAccess(o.amy.Hash, request, approval))
 
-	holder := o.As(got.Hash)
-	o.WantRefused(core.Invalid, "renewable", &core.RenewToken{Caller: holder, Target: core.Target{Token: got.Hash}})
+	caller := o.As(got.Hash)
+	o.WantRefused(core.Invalid, "renewable", &core.RenewToken{Caller: caller, Target: core.Target{Token: got.Hash}})
 	o.WantRefused(core.Invalid, "max_depth", o.CreateCommand(got.Hash, nil))
 	o.WantRefused(core.Forbidden, "may not change offers",
-		&ticket.PutOffer{Caller: holder, Offer: fsmtest.ProdOffer, Replaces: fsmtest.ProdOffer.Version()})
-	o.WantRefused(core.Forbidden, "may not change offers", &ticket.DeleteOffer{Caller: holder, Name: "prod"})
+		&ticket.PutOffer{Caller: caller, Offer: fsmtest.ProdOffer, Replaces: fsmtest.ProdOffer.Version()})
+	o.WantRefused(core.Forbidden, "may not change offers", &ticket.DeleteOffer{Caller: caller, Name: "prod"})
 	o.WantRefused(core.Forbidden, "own login", o.RequestAccess(got.Hash, fsmtest.ProdOffer))
 }
 
@@ -289,6 +290,33 @@ func TestCollectionRechecksEveryParty(t *testing.T) {
 			approval := o.approve(o.bob, request)
 			tc.change(o, request, approval)
 			o.WantRefused(tc.code, tc.text, o.CollectAccess(o.amy.Hash, request, approval))
+		})
+	}
+}
+
+// A replica that restores a snapshot derives the covered tokens anew. The others must arrive at the same ones.
+func TestLockOfATreeCoversALaterApproval(t *testing.T) {
+	for name, lock := range map[string]func(o *office) core.Command{
+		"an administrator's lock": func(o *office) core.Command {
+			filter := `path == "` + o.amy.Path + `"`
+			return &core.PutLock{Lock: core.Lock{Name: "l", Filter: filter, Dialect: o.M.FilterDialect(), Descendants: true}}
+		},
+		"a holder's lock": func(o *office) core.Command {
+			otherLogin := o.logIn("amy", nil)
+			return &holder.LockOwn{Caller: o.As(otherLogin.Hash), Entity: true, Targets: []token.Accessor{o.amy.Accessor}, Name: "l"}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOffice(t)
+			request := o.ask()
+			o.MustApply(lock(o))
+			approval := o.MustApply(o.ApproveAccess(o.bob.Hash, request)).Token
+			isLocked := func() bool { return new(o.M.Tokens.Status(approval.Hash, o.At)).Locked() }
+			applied := isLocked()
+			o.SnapshotAndRestore()
+			if restored := isLocked(); !applied || !restored {
+				t.Errorf("the approval is locked: got %v, and %v after a snapshot, want true for both", applied, restored)
+			}
 		})
 	}
 }
