@@ -9,7 +9,13 @@ esac
 # turn_inlining_off saves a quarter of the compiler's time, for checks that measure no speed. Scripts that
 # they call inherit the setting. The standard library keeps its inlining, and so does package acl, whose tests
 # count allocations.
+#
+# The patterns name the other modules by the end of their domain, because go test misses the pattern "std" for a
+# package that only tests import. Each list of packages would then compile Grove and its libraries anew.
 turn_inlining_off() {
-	GOFLAGS="$(go env GOFLAGS) '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
+	local domain
+	GOFLAGS=$(go env GOFLAGS)
+	[[ $GOFLAGS != *" -l'"* ]] || return 0
+	for domain in com org io in; do GOFLAGS+=" '-gcflags=....$domain/...=-dwarf=false -l'"; done
 	export GOFLAGS="$GOFLAGS -gcflags=github.com/tokengrove/grove/httpapi/acl=-dwarf=false"
 }
