@@ -21,14 +21,47 @@ type TokenSet struct {
 	pages []refSet // nil if a page has no member
 	// nextSeq distinguishes the members from later tokens that reuse their slots.
 	nextSeq uint64
-	late    []uint64 // the ascending creation numbers of members that were added later; only appended to
+	late    []uint64 // the ascending creation numbers of members that are younger than the set
 }
 
-// Covering returns a lock that also covers t, which must be the newest token. The caller must use
-// the result in place of l, because both share the list of late members.
-func (l Lock) Covering(t Token) Lock {
-	l.Covered.late = append(l.Covered.late, t.forest.nodes.get(t.ref).seq)
+// Covers reports whether t is one of the covered tokens.
+func (l *Lock) Covers(t Token) bool { return l.Covered.has(t.ref, t.forest.nodes.get(t.ref)) }
+
+// ToggleCover returns a lock that covers t if l does not, and the reverse. The caller must use the
+// result in place of l, because both may share the list of late members.
+func (l Lock) ToggleCover(t Token) Lock {
+	if seq := t.forest.nodes.get(t.ref).seq; seq < l.Covered.nextSeq {
+		l.Covered.toggleSlot(t.ref)
+	} else {
+		l.Covered.toggleLate(seq)
+	}
 	return l
+}
+
+// toggleSlot adds or removes a token that is older than the set. It copies the page that it changes.
+func (s *TokenSet) toggleSlot(r Ref) {
+	word := int(r / 64)
+	index := word / setPageWords
+	pages := make([]refSet, max(len(s.pages), index+1))
+	copy(pages, s.pages)
+	page := make(refSet, setPageWords)
+	copy(page, pages[index])
+	page[word%setPageWords] ^= 1 << (r % 64)
+	pages[index] = page
+	s.pages = pages
+}
+
+// toggleLate adds or removes a token that is younger than the set. Only an append spares the copy of
+// the list, because earlier versions of the set do not see it.
+func (s *TokenSet) toggleLate(seq uint64) {
+	switch i, found := slices.BinarySearch(s.late, seq); {
+	case found:
+		s.late = slices.Concat(s.late[:i], s.late[i+1:])
+	case i < len(s.late):
+		s.late = slices.Concat(s.late[:i], []uint64{seq}, s.late[i:])
+	default:
+		s.late = append(s.late, seq)
+	}
 }
 
 // TokenSet returns the members of a revocation that was selected in a LiveView of f.

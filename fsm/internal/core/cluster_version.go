@@ -68,6 +68,7 @@ import (
 //   - UsesVersion in package hosting: the callers of plugins are recorded, and a full list of intents refuses nothing.
 //   - ResidentVersion: each mount, rule and identity has its namespace. Raising the version adds the missing ones.
 //   - teamReceiptVersion: a full table of receipts evicts those of the team that has the most.
+//   - joinCoverVersion: a lock of descendants follows the metadata of a key that joins a customer.
 const ClusterVersion = 10
 
 // The changes of cluster version 1. Two more have no constant here, because the proposer checks
@@ -148,6 +149,9 @@ func (c *SetClusterVersion) Apply(m *Machine, _ *ApplyContext) Result {
 	m.issuers.bindIfDue(m)
 	if from < ResidentVersion && m.Meta.Supports(ResidentVersion) {
 		m.repairResidents()
+	}
+	if from < joinCoverVersion && m.Meta.Supports(joinCoverVersion) {
+		m.Tokens.coverDescendants()
 	}
 	if c.Version > from {
 		for _, hook := range m.Hooks.VersionRaised {

@@ -52,6 +52,9 @@ func (ts *Tokens) RejoinKeys(customerOf func(forest.Ref, budget.Chain) token.Bud
 	for _, ref := range refused {
 		ts.Forest.Revoke(ref)
 	}
+	if len(refs) > 0 {
+		ts.coverDescendants()
+	}
 }
 
 // customerSince returns the customer that the token h has joined since the snapshot, and 0 if there

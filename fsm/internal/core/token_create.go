@@ -323,8 +323,6 @@ func (m *Machine) InsertToken(rec *token.Record, parent, holder forest.Ref) (for
 	case err != nil:
 		return 0, refuseBecause(Invalid, refusal.TokenNotCreated, err)
 	}
-	if parent != 0 {
-		m.Tokens.coverChild(ref, parent)
-	}
+	m.Tokens.inheritCover(ref)
 	return ref, Result{}
 }

@@ -11,7 +11,8 @@ import (
 // A lock with Descendants covers the trees of its matches. A request does not evaluate the filter
 // for each ancestor, because a holder chooses their number and size. Instead, PutLock selects the
 // trees once, as a revocation does. That set stays correct as long as the lock exists:
-//   - The filter reads only fields that never change.
+//   - The filter reads only fields that never change, but for the metadata of a key that joins a
+//     customer. CoverChangedTree and RejoinKeys follow that change.
 //   - A later match is locked from its creation on.
 //   - InsertToken and AttachTree add each token that arrives below a locked one. A locked token cannot
 //     create children, but an undo can bring them back, and another person can approve its request.
@@ -29,17 +30,35 @@ func (ts *Tokens) withCoveredTrees(l *CompiledLock, p *forest.Preselection) *Com
 	return &CompiledLock{l.Lock, forest.Lock{Filter: l.Selector.Filter, Covered: ts.Forest.TokenSet(trees)}}
 }
 
-// coverChild adds the newest token to each lock that covers the descendants of its parent.
-func (ts *Tokens) coverChild(child, parent forest.Ref) {
-	now := ts.Meta.At
+// inheritCover makes each lock of descendants cover r exactly if it suspends the parent of r. A token
+// that matches the filter itself needs no cover.
+func (ts *Tokens) inheritCover(r forest.Ref) {
+	now, parent := ts.Meta.At, ts.Forest.Parent(r)
 	for i, l := range ts.FilterLocks {
 		if !l.Descendants || l.expired(now) {
 			continue
 		}
-		if above := ts.subject(parent, now); above.LockedBy(&l.Selector) {
+		t := ts.Forest.Token(r)
+		covered := parent != 0 && new(ts.subject(parent, now)).LockedBy(&l.Selector)
+		if covered != l.Selector.Covers(t) {
 			ts.FilterLocks = slices.Clone(ts.FilterLocks)
-			ts.FilterLocks[i] = &CompiledLock{l.Lock, l.Selector.Covering(ts.Forest.Token(child))}
+			ts.FilterLocks[i] = &CompiledLock{l.Lock, l.Selector.ToggleCover(t)}
 		}
+	}
+}
+
+// joinCoverVersion is the cluster version from which the covered tokens follow a key that joins a customer.
+// Raising the version derives them anew, because they may differ between replicas until then.
+const joinCoverVersion = 10
+
+// CoverChangedTree updates the covered tokens after the metadata has changed in a tree, which lists parents
+// before their children.
+func (ts *Tokens) CoverChangedTree(tree []forest.Ref) {
+	if !ts.Meta.Supports(joinCoverVersion) {
+		return
+	}
+	for _, r := range tree {
+		ts.inheritCover(r)
 	}
 }
 

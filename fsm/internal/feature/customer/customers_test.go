@@ -182,6 +182,64 @@ func TestKeyJoinsACustomerWithItsTree(t *testing.T) {
 	b.WantRefused(core.TooMany, "0 of 5", &core.SpendBudget{Caller: b.As(key.Hash), Cost: 1})
 }
 
+// A join changes the metadata that the filter of a lock reads. A replica that restores a snapshot derives the
+// covered tokens anew, and the others must arrive at the same ones.
+func TestLockOfDescendantsFollowsAJoin(t *testing.T) {
+	const onlyTheKey = `meta.team == "a" and `
+	for name, tc := range map[string]struct {
+		filter        string
+		isKeyYounger  bool // than the lock
+		wantAfterJoin bool
+	}{
+		"the key begins to match":       {onlyTheKey + `meta.customer == "acme"`, false, true},
+		"a younger key begins to match": {onlyTheKey + `meta.customer == "acme"`, true, true},
+		"the key ceases to match":       {onlyTheKey + `meta.customer is empty`, false, false},
+		"the key goes on matching":      {`meta.team == "a"`, false, true},
+		"the key never matches":         {onlyTheKey + `meta.customer == "other"`, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := fsmtest.NewCustomerFixture(t)
+			lock := &core.PutLock{Lock: core.Lock{Name: "l", Filter: tc.filter, Dialect: b.M.FilterDialect(), Descendants: true}}
+			if tc.isKeyYounger {
+				b.MustApply(lock)
+			}
+			key := b.CreatePlainKey(b.Root, map[string]string{"team": "a"})
+			child := b.CreatePlainKey(key.Hash, nil)
+			grandchild := b.CreatePlainKey(child.Hash, nil)
+			if !tc.isKeyYounger {
+				b.MustApply(lock)
+			}
+			b.MustApply(joinCommand(key, "acme"))
+			for _, moment := range []string{"after the join", "after a snapshot"} {
+				for generation, rec := range []*token.Record{key, child, grandchild} {
+					if got := new(b.M.Tokens.Status(rec.Hash, b.At)).Locked(); got != tc.wantAfterJoin {
+						t.Errorf("%s, generation %d is locked: got %v, want %v", moment, generation, got, tc.wantAfterJoin)
+					}
+				}
+				b.SnapshotAndRestore()
+			}
+		})
+	}
+}
+
+// Until the cluster has version 10, a join leaves the covered tokens alone, as it does at nodes of release 0.8.0.
+func TestUpgradeCoversTheTreesThatHaveJoinedUnderALock(t *testing.T) {
+	b := fsmtest.NewFixture(t)
+	b.MustApply(&core.SetClusterVersion{Version: 9})
+	b.MustApply(&customer.PutPlan{Name: "free"})
+	key := b.CreatePlainKey(b.Root, map[string]string{"team": "a"})
+	child := b.CreatePlainKey(key.Hash, nil)
+	filter := `meta.team == "a" and meta.customer == "acme"`
+	b.MustApply(&core.PutLock{Lock: core.Lock{Name: "l", Filter: filter, Dialect: b.M.FilterDialect(), Descendants: true}})
+	b.MustApply(joinCommand(key, "acme"))
+	isLocked := func() bool { return new(b.M.Tokens.Status(child.Hash, b.At)).Locked() }
+	before := isLocked()
+	b.UpgradeCluster()
+	if after := isLocked(); before || !after {
+		t.Errorf("the child is locked: got %v at version 9 and %v after the upgrade, want false and true", before, after)
+	}
+}
+
 func TestRefusedJoinChangesNothing(t *testing.T) {
 	b := fsmtest.NewCustomerFixture(t)
 	b.MustApply(&customer.PutPlan{Name: "free", MaxKeys: new(uint64(1))})

@@ -34,9 +34,10 @@ func (c *JoinCustomer) Sender() core.Caller            { return c.Caller }
 func (*JoinCustomer) Needs() core.Requirement          { return core.NeedsCustomers }
 func (*JoinCustomer) Growth(*core.Machine) core.Growth { return core.OrdinaryGrowth }
 
-// joiningTree holds the tokens of a tree that are not yet in the budget of the customer.
+// joiningTree is the tree of a key that joins a customer.
 type joiningTree struct {
-	refs    []forest.Ref
+	all     []forest.Ref   // parents before their children
+	refs    []forest.Ref   // the tokens that are not yet in the budget of the customer
 	records []token.Record // with the name of the customer
 	// outermost lists the budgets that get the customer as their parent.
 	outermost []budget.Budget
@@ -80,6 +81,7 @@ func (c *JoinCustomer) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 		ts.Forest.SetCustomer(ref, id, tree.records[i].Meta)
 		m.Meta.Events.AddToken(core.EventTokenRenewed, core.CauseKey, ts.Forest.Token(ref)) // clients drop what they cached
 	}
+	ts.CoverChangedTree(tree.all)
 	m.RecordJoin(tree.records)
 	m.Meta.Events.Add(b.Event(core.EventBudgetChanged, id))
 	return core.Result{Count: uint64(len(tree.refs))}
@@ -103,6 +105,7 @@ func (c *JoinCustomer) collect(
 	if !ok || size > maxJoiningBytes {
 		return tree, core.Refuse(core.Invalid, refusal.JoiningTreeTooLarge, MaxJoiningTokens, maxJoiningBytes)
 	}
+	tree.all = refs
 	for _, ref := range refs {
 		rec := ts.Forest.Record(ref)
 		chain := ts.Budgets.Chain(rec.Budget, 0)
