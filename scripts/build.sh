@@ -10,12 +10,13 @@ esac
 # they call inherit the setting. The standard library keeps its inlining, and so does package acl, whose tests
 # count allocations.
 #
-# The patterns name the other modules by the end of their domain, because go test misses the pattern "std" for a
-# package that only tests import. Each list of packages would then compile Grove and its libraries anew.
+# Do not exempt the standard library with the pattern "std": go test misses it for a package that only tests import,
+# so each list of packages would compile Grove and its libraries anew. The patterns here select modules by their
+# top-level domain instead. In "....com/...", the first three dots are a wildcard.
 turn_inlining_off() {
 	local domain
 	GOFLAGS=$(go env GOFLAGS)
-	[[ $GOFLAGS != *" -l'"* ]] || return 0
+	[[ $GOFLAGS != *....com/...* ]] || return 0 # a calling script has set the flags
 	for domain in com org io in; do GOFLAGS+=" '-gcflags=....$domain/...=-dwarf=false -l'"; done
 	export GOFLAGS="$GOFLAGS -gcflags=github.com/tokengrove/grove/httpapi/acl=-dwarf=false"
 }
