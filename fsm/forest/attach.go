@@ -35,7 +35,7 @@ func (f *Forest) Attach(tree []Ref, parent Ref, locks []*Lock, inherits func(*Lo
 			case l.Covered.has(r, &before), // r was covered under its former creation number
 				r == top && inherits(l),
 				above != 0 && l.Covered.has(above, f.nodes.get(above)):
-				*l = l.ToggleCover(f.Token(r)) // no lock covers the new number yet
+				*l = l.Covering(f.Token(r))
 			}
 		}
 	}

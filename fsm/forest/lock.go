@@ -27,6 +27,14 @@ type TokenSet struct {
 // Covers reports whether t is one of the covered tokens.
 func (l *Lock) Covers(t Token) bool { return l.Covered.has(t.ref, t.forest.nodes.get(t.ref)) }
 
+// Covering returns a lock that also covers t. The caller must use the result in place of l.
+func (l Lock) Covering(t Token) Lock {
+	if l.Covers(t) {
+		return l
+	}
+	return l.ToggleCover(t)
+}
+
 // ToggleCover returns a lock that covers t if l does not, and the reverse. The caller must use the
 // result in place of l, because both may share the list of late members.
 func (l Lock) ToggleCover(t Token) Lock {
