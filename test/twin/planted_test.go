@@ -25,7 +25,7 @@ var plantedBugs = []struct{ name, file, old, new string }{
 	{"later-locks-lost", "losses.go", "\tl.followLimits(c)\n", "\tif !PLANTED {\n\t\tl.followLimits(c)\n\t}\n"},
 	{"entity-enabled-again", "owners.go", "if c.Disable && !l.Step.Undone", "if !PLANTED && c.Disable && !l.Step.Undone"},
 	{"replaced-key-works", "../../core/token_return.go", "if keys != nil {", "if !PLANTED && keys != nil {"},
-	{"child-escapes-lock", "../../core/token_return.go", "if l.Descendants &&", "if !PLANTED && l.Descendants &&"},
+	{"child-escapes-lock", "../../core/token_lock_descendants.go", "covered := parent", "covered := !PLANTED && parent"},
 	{"children-stay-orphans", "child_steps.go", "case !d.isChild:", "case PLANTED || !d.isChild:"},
 	{"orphan-outlives-parent", "child_steps.go", "case past == 0:", "case !PLANTED && past == 0:"},
 	{"orphan-escapes-filter", "orphaned_tree.go", "&& readsAncestors(f)", "&& !PLANTED && readsAncestors(f)"},
