@@ -33,6 +33,13 @@
 // the pages that the forest no longer shares with the copy. Long lists of policies and metadata
 // have a sparse index, so a condition does not read all their entries.
 //
+// # Locks
+//
+// A request never searches the ancestors of a token for a lock. A Lock of descendants has the set of
+// the tokens that it covers, and its owner updates that set when a token enters a tree or changes.
+// For the locks of holders, the forest keeps hints, which Insert and Attach pass on to new
+// descendants. Snapshots contain neither, so both must agree with what a restore derives.
+//
 // # Origins
 //
 // An origin is the chain of credentials that led to a token. A child normally derives its origin
