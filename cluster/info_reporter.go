@@ -55,12 +55,13 @@ func (ir *infoReporter) serveInfo(ctx context.Context, addr []byte) ([]byte, err
 }
 
 func (ir *infoReporter) localInfo() nodeinfo.Info {
+	verdict := ir.health.Verdict()
 	in := nodeinfo.Info{
 		Member: ir.raft.Self(), NonVoter: ir.identity.NonVoter(),
 		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.ClusterID(), Incarnation: ir.identity.Incarnation()},
 		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
 		Clock: ir.cfg.Now().UnixNano(), Time: new(ir.clocks.Report()), ClusterVersion: fsm.ClusterVersion,
-		Memory: ir.cfg.Memory, Seal: ir.seal.Status(), Problem: ir.health.Verdict().Health,
+		Memory: ir.cfg.Memory, Seal: ir.seal.Status(), Problem: verdict.Health, ProcessorWait: verdict.ProcessorWait,
 		Process: ir.process, Reported: ir.peers.Port.ReportedAddresses(),
 	}
 	in.Member.Zone = ir.cfg.Zone

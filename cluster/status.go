@@ -52,7 +52,7 @@ type statusReporter struct {
 func (sr *statusReporter) Status() fsm.ClusterStatus {
 	st := sr.localStatus()
 	v := sr.health.Verdict()
-	st.Fault = cmp.Or(st.Fault, v.Fault, v.Unproven)
+	st.Fault = cmp.Or(st.Fault, v.Fault, v.Tolerated)
 	st.CommonOutage, st.NeededVoter = v.CommonOutage, v.NeededVoter
 	if st.Fault.Cause == fsm.CauseSecondCluster { // the older cluster serves; this node lacks its state
 		st.CommonOutage = false

@@ -188,12 +188,13 @@ func (w *wiring) dialMember(addr string, timeout time.Duration) (net.Conn, error
 }
 
 func (w *wiring) wireRequestPath() (err error) {
+	var processors health.ProcessorMeter
 	w.health = health.NewMonitor(health.Config{
 		Logger: w.cfg.Logger, Tasks: w.tasks, Fetch: w.peers.Info.Fetch, Scale: w.raft.Scale,
 		Local: func() health.Local {
 			return health.Local{
 				Status: w.node.localStatus(), Disk: w.raft.Store().Latency(time.Now()), LastIndex: w.raft.LastIndex(),
-				OverdueWrites: w.forwarder.Overdue(),
+				OverdueWrites: w.forwarder.Overdue(), Processors: processors.Read(),
 			}
 		},
 		LeaderChanged: func() <-chan struct{} {

@@ -40,6 +40,8 @@ type Info struct {
 	Seal fsm.NodeSeal `json:"seal,omitzero"`
 	// Problem says why the node cannot serve. Earlier releases do not send it.
 	Problem fsm.HealthProblem `json:"problem,omitzero"`
+	// ProcessorWait is how long its goroutines wait for a processor, on average. It is 0 only from earlier releases.
+	ProcessorWait time.Duration `json:"processor_wait,omitempty"`
 	// Process is a random ID of the running process. Addresses holds the members' addresses in the
 	// node's configuration, and Reported those that other nodes have given it. Earlier releases send
 	// none of them.

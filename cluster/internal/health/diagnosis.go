@@ -16,7 +16,7 @@ const (
 	slowAppend   = time.Second
 	stalledWrite = 3 * time.Second
 	appendMemory = 10 * time.Second
-	// slowFactor is how many times faster the disks of a majority must be for a slow one to be a fault.
+	// slowFactor is how many times faster other nodes must be for slowness to be a fault.
 	slowFactor = 4
 	// recentContact exceeds the interval between the heartbeats of a quiesced leader.
 	recentContact = 1500 * time.Millisecond
@@ -49,6 +49,7 @@ type Local struct {
 	LastIndex uint64 // of its log
 	// OverdueWrites grows while a write of this node waits for too long.
 	OverdueWrites uint64
+	Processors    Processors
 }
 
 // observation is the input of a diagnosis.

@@ -40,7 +40,8 @@ const (
 type Config struct {
 	Logger hclog.Logger
 	Tasks  *task.Group
-	Local  func() Local
+	// Local is called by one goroutine at a time.
+	Local func() Local
 	// Fetch returns the report of a member, or fails within a deadline of its own.
 	Fetch func(ctx context.Context, id, addr string) (nodeinfo.Info, error)
 	// LeaderChanged returns a channel that is closed at the next change of the leader.
@@ -55,13 +56,15 @@ type Verdict struct {
 	Fault fsm.HealthProblem
 	// Stranded means that Fault also ends the requests that wait for the leader.
 	Stranded bool
-	// Unproven is a slow disk for which the node no longer refuses requests, but with which it has yet to
-	// serve some.
-	Unproven fsm.HealthProblem
+	// Tolerated is a problem for which the node refuses no request: a want of processor time, or a slow disk
+	// with which it has yet to serve some.
+	Tolerated fsm.HealthProblem
 	// Health is the node's health at the time of the examination, for its report to the other members.
 	Health fsm.HealthProblem
 	// CommonOutage and NeededVoter are those of fsm.ClusterStatus.
 	CommonOutage, NeededVoter bool
+	// ProcessorWait is that of Local.Processors, for the report to the other members.
+	ProcessorWait time.Duration
 
 	troubled bool
 	void     <-chan struct{} // closed when a new leader has ended Fault; may be nil
@@ -80,6 +83,7 @@ type Monitor struct {
 	symptom    symptom
 	lasted     time.Duration // of symptom
 	probation  probation
+	starved    bool
 }
 
 // NewMonitor returns a Monitor that has found no fault.
@@ -148,7 +152,10 @@ func (m *Monitor) examine() {
 	o := observation{Local: m.cfg.Local()}
 	o.wasSlow = m.symptom.problem.Cause == fsm.CauseDiskSlow || m.probation.problem.Exists()
 	o.problem = o.Status.Health(time.Now())
-	v := &Verdict{Health: o.problem, troubled: o.seemsTroubled(&m.previous, m.symptom)}
+	v := &Verdict{
+		Health: o.problem, ProcessorWait: o.Processors.Wait,
+		troubled: o.seemsTroubled(&m.previous, m.symptom, m.starved),
+	}
 	var found symptom
 	if v.troubled {
 		o.voters = m.askVoters(&o.Status)
@@ -165,7 +172,12 @@ func (m *Monitor) examine() {
 		}
 	}
 	if unproven := m.probation.update(v.Fault, &o, &m.previous); !v.Health.Exists() {
-		v.Unproven, v.Health = unproven, unproven
+		v.Tolerated, v.Health = unproven, unproven
+	}
+	m.starved = m.starved && o.Processors.areScarce() || o.beginsToStarve()
+	// It also replaces the plain "behind", so that a lucky read does not end that before the next examination.
+	if m.starved && (!v.Health.Exists() || v.Health.Cause == starvation.Cause) {
+		v.Tolerated, v.Health = starvation, starvation
 	}
 	// A rolling update must wait for a node that starts, whatever the state of the others is.
 	v.CommonOutage = v.troubled && v.Health.Exists() && o.problem.Cause != fsm.CauseStarting && o.isCommonOutage()
@@ -175,13 +187,13 @@ func (m *Monitor) examine() {
 }
 
 // seemsTroubled reports whether a member has a reason to ask the other voters.
-func (o *observation) seemsTroubled(previous *Local, last symptom) bool {
+func (o *observation) seemsTroubled(previous *Local, last symptom, starved bool) bool {
 	st := &o.Status
 	stuck := st.Committed == previous.Status.Committed && st.Committed < previous.LastIndex
 	// A follower that has not received the entry learns of stalled disks only through its own writes.
 	stuck = stuck || o.OverdueWrites != previous.OverdueWrites || last.problem.Cause == fsm.CauseNoQuorum
 	return st.Initialized && !st.IsRemoved() && st.Fault.Cause != fsm.CauseDuplicate &&
-		(o.problem.Exists() || st.Leader.ID == "" || st.StateAge > overdueAge || o.slowness() > 0 || stuck)
+		(o.problem.Exists() || st.Leader.ID == "" || st.StateAge > overdueAge || o.slowness() > 0 || stuck || starved)
 }
 
 // askVoters returns the reports of the other voters that answer.
@@ -219,7 +231,7 @@ func (m *Monitor) logChange(from, to fsm.HealthProblem) {
 			p.Cause != fsm.CauseRemoved // a joining node replays configurations that lack it
 	}
 	switch {
-	case notable(to) && to.Cause != from.Cause:
+	case notable(to) && (to.Cause != from.Cause || to == starvation && from != to):
 		m.cfg.Logger.Warn("this node cannot serve", "cause", to.Cause, "reason", to.Reason)
 	case notable(from) && !to.Exists():
 		m.cfg.Logger.Info("this node serves again")

@@ -284,7 +284,7 @@ func TestASlowDiskIsHealthyOnlyAfterProgress(t *testing.T) {
 		c.change(func(c *testCluster) { c.other = nil })
 		pass(time.Second)
 		for step := range probationSteps {
-			if v := m.Verdict(); v.Fault.Exists() || v.Unproven.Cause != fsm.CauseDiskSlow {
+			if v := m.Verdict(); v.Fault.Exists() || v.Tolerated.Cause != fsm.CauseDiskSlow {
 				t.Fatalf("after %d steps: got %+v, want a slow disk without refusals", step, v)
 			}
 			c.change(func(c *testCluster) { c.Status.Applied++ })
