@@ -42,6 +42,20 @@ func TestExamples(t *testing.T) {
 	walk(root)
 }
 
+func TestWrongNumberOfArgumentsShowsTheUsage(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]string{
+		"policy read":                "Accepts 1 arg(s), received 0\nUsage: grove policy read NAME",
+		"operator usage":             "only received 0\nUsage: grove operator usage FILE…",
+		"token capabilities":         "received 0\nUsage: grove token capabilities ",
+		"operator generate-root a b": "received 2\nUsage: grove operator generate-root ",
+	} {
+		if r := runCLI(t.Context(), nil, "", strings.Fields(args)...); r.code != 1 || !strings.Contains(r.errOut, want) {
+			t.Errorf("grove %s: got code %d and %q, want 1 and %q", args, r.code, r.errOut, want)
+		}
+	}
+}
+
 // TestManualPages: each command has a page, with its example.
 func TestManualPages(t *testing.T) {
 	t.Parallel()

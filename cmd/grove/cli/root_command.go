@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -19,6 +20,9 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/server"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
+
+// wrongArgumentCount matches Cobra's errors that only count the arguments. They have no type of their own.
+var wrongArgumentCount = regexp.MustCompile(`^(accepts|requires) [a-z0-9 ]+ arg\(s\), `)
 
 // Run runs the command in args and returns the exit code: 0 for success, 1 for a local error, 2 for
 // a failed API request.
@@ -38,6 +42,9 @@ func Run(ctx context.Context, args []string, env *process.Env) int {
 	}
 	if text := err.Error(); text != "" {
 		fmt.Fprintln(env.Stderr, output.EscapeControls(capitalized(text)))
+	}
+	if wrongArgumentCount.MatchString(err.Error()) {
+		fmt.Fprintln(env.Stderr, "Usage:", command.UseLine())
 	}
 	failed, ok := errors.AsType[*sessionError](err)
 	if !ok || err.Error() == "" {
