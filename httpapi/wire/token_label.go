@@ -19,11 +19,14 @@ func (d *TokenData) Label(owner string) string {
 	name := cmp.Or(d.FullName, d.DisplayName, unnamedToken)
 	isLogin := strings.HasPrefix(d.Path, "auth/") && !strings.HasPrefix(d.Path, "auth/token/")
 	offer, isCollected := strings.CutPrefix(d.Path, token.RequestPath)
+	purpose, isTicket := strings.CutPrefix(d.Path, token.TicketPath)
 	switch {
 	case isLogin:
 		return cmp.Or(owner, d.loginLabel(), name)
 	case isCollected:
 		return offer + " token of " + cmp.Or(owner, name)
+	case isTicket:
+		return purpose + " of " + cmp.Or(owner, name)
 	case name != unnamedToken:
 		return name
 	}

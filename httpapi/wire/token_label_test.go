@@ -14,6 +14,8 @@ func TestTokenLabel(t *testing.T) {
 		{TokenData{Path: "auth/k8s/login", DisplayName: "k8s-shop-cart", Meta: pod}, "", "k8s:shop/cart"},
 		{TokenData{Path: "auth/jwt/login", DisplayName: "jwt-eve", Meta: pod}, "", "jwt:eve"},
 		{TokenData{Path: "sys/grove/access/request/prod", DisplayName: "userpass-amy"}, "amy", "prod token of amy"},
+		{TokenData{Path: "sys/grove/ticket/approval", DisplayName: "userpass-bob"}, "Bob Brown", "approval of Bob Brown"},
+		{TokenData{Path: "sys/grove/ticket/request", DisplayName: "userpass-amy"}, "", "request of userpass-amy"},
 		{TokenData{Path: "auth/token/create/job", DisplayName: "token", Role: "job"}, "amy", "job token of amy"},
 		{TokenData{Path: "auth/token/create", DisplayName: "token", Meta: pod}, "", "token"},
 		{TokenData{Path: "auth/token/create", DisplayName: "token-K-ln", FullName: "token-Köln"}, "amy", "token-Köln"},
