@@ -41,6 +41,15 @@ func (n *Node) Call(ctx context.Context, method, path, token string, body any) (
 func (n *Node) CallWithHeader(
 	ctx context.Context, method, path, token string, header http.Header, body any,
 ) (Response, error) {
+	r, err := n.CallRaw(ctx, method, path, token, header, body)
+	json.Unmarshal([]byte(r.Raw), &r.Body) // proxy errors and empty bodies are not JSON
+	return r, err
+}
+
+// CallRaw is CallWithHeader without the decoding of Response.Body, which can cost more than the server's work.
+func (n *Node) CallRaw(
+	ctx context.Context, method, path, token string, header http.Header, body any,
+) (Response, error) {
 	var text []byte
 	if body != nil {
 		var err error
@@ -65,9 +74,7 @@ func (n *Node) CallWithHeader(
 	if text, err = io.ReadAll(resp.Body); err != nil {
 		return Response{}, err
 	}
-	r := Response{Status: resp.StatusCode, Raw: string(text)}
-	json.Unmarshal(text, &r.Body) // proxy errors and empty bodies are not JSON
-	return r, nil
+	return Response{Status: resp.StatusCode, Raw: string(text)}, nil
 }
 
 // get is Call with a short timeout, for polling. ok is true for status 200.

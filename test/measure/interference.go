@@ -96,8 +96,13 @@ func (c call) sender(ctx context.Context, n *grovetest.Node) func() error {
 	}
 }
 
+// send does not decode the answer. A load that did would delay the probes, which share its process.
 func (c call) send(ctx context.Context, n *grovetest.Node) (grovetest.Response, error) {
-	r, err := n.Call(ctx, c.method, c.path, c.token, c.body)
+	return c.expectSuccess(n.CallRaw(ctx, c.method, c.path, c.token, nil, c.body))
+}
+
+// expectSuccess adds an error to an answer of the call that is no success.
+func (c call) expectSuccess(r grovetest.Response, err error) (grovetest.Response, error) {
 	if err == nil && r.Status >= http.StatusMultipleChoices {
 		err = fmt.Errorf("%s %.80s: %d %.300s", c.method, c.path, r.Status, r.Raw)
 	}

@@ -24,7 +24,8 @@ type setup struct {
 
 func (s *setup) post(id, path string, body any) (r grovetest.Response) {
 	if s.err == nil {
-		r, s.err = call{"POST", path, id, body}.send(s.ctx, s.cluster.Nodes[0])
+		c := call{"POST", path, id, body}
+		r, s.err = c.expectSuccess(s.cluster.Nodes[0].Call(s.ctx, c.method, c.path, c.token, c.body))
 	}
 	return r
 }
