@@ -68,8 +68,8 @@
 // with stale_reads. All clients, faults, spells and rules of an ordinary run apply, and the
 // packages fault, load and check add further ones.
 //
-// Seven nodes under the default load saturate two cores. A restore then takes so long that it breaks
-// the bounds of P20. Use -rate=20 on such a machine.
+// The default load saturates two cores, with five containers and more so with seven. Restores and
+// ordinary requests then break the bounds of P20 in some runs. Use -rate=20 on such a machine.
 //
 // `scripts/chaos -regions -planted` must find a local listener that outlasts its bound, and a read
 // that uses a running or an overlapping read index from before its arrival. CI runs neither

@@ -17,6 +17,13 @@ import (
 // nodes. The hold time of the fault is not included.
 const stepTimeout = 2 * time.Minute
 
+// No fault begins for observeTime after a spell, or after a slot that has taken longFault. The probes must see that
+// the nodes serve again: a checker would otherwise take two outages for one that was reported late.
+const (
+	longFault   = 10 * time.Second
+	observeTime = 4 * history.ProbeInterval
+)
+
 // Cluster injects faults into a cluster. Up to two goroutines call its methods at the same time.
 type Cluster interface {
 	// Leader returns the index of the leader, or -1, within a time limit of its own.
@@ -48,8 +55,12 @@ func Run(ctx context.Context, s *Schedule, c Cluster, log *target.Log, beforeFau
 		if ctx.Err() != nil {
 			break
 		}
+		began := time.Now()
 		if err := r.slot(ctx, slot); err != nil {
 			return err
+		}
+		if time.Since(began) >= longFault {
+			slot.Rest = max(slot.Rest, observeTime)
 		}
 		task.Sleep(ctx, slot.Rest)
 	}
@@ -73,6 +84,7 @@ func (r *runner) changeSpell(ctx context.Context, next *Step) (err error) {
 	if r.spell != nil {
 		err = r.healSpell()
 		r.state.endSpell()
+		task.Sleep(ctx, observeTime)
 	}
 	if r.spell = next; next == nil || err != nil {
 		return err
