@@ -123,16 +123,21 @@ func (e *election) onRival(q *raft.RequestPreVoteRequest) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	own := raftlog.Position{Term: e.own.LastLogTerm, Index: e.own.LastLogIndex}
-	theirs := raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}
-	losesTie := theirs == own && string(q.ID) > string(e.own.ID)
-	if q.Term != e.own.Term || theirs.Behind(own) || losesTie {
+	if !outranks(q, &e.own) {
 		return
 	}
 	e.lastRival = time.Now()
 	if e.firstRival.IsZero() {
 		e.firstRival = e.lastRival
 	}
+}
+
+// outranks reports whether a is the better of two candidates for one term: it has the newer log, or the same
+// log and the smaller ID.
+func outranks(a, b *raft.RequestPreVoteRequest) bool {
+	endA := raftlog.Position{Term: a.LastLogTerm, Index: a.LastLogIndex}
+	endB := raftlog.Position{Term: b.LastLogTerm, Index: b.LastLogIndex}
+	return a.Term == b.Term && (endB.Behind(endA) || endA == endB && string(a.ID) < string(b.ID))
 }
 
 // acceptPreVote reports whether Raft may count a pre-vote that was requested at sent.
@@ -145,6 +150,29 @@ func (e *election) acceptPreVote(sent time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.lastRival.Before(sent) || time.Since(e.firstRival) > rivalPatience
+}
+
+// tieTime is the time within which two answers let their candidates begin a term together.
+const tieTime = 20 * time.Millisecond
+
+// requestPreVote passes a request for a pre-vote to Raft, and refuses a candidate that directly follows a better one.
+// A busy voter answers all waiting requests at once, however far apart they were sent. The candidates would split
+// the vote, which with a slow disk costs many seconds. In the other order, the worse candidate has seen the request
+// of the better one, and gives way by itself.
+func (r *raftReceiver) requestPreVote(ctx context.Context, rpc raft.RPC, q *raft.RequestPreVoteRequest) {
+	r.forgetStaleLeader(ctx)
+	if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
+		q.LastLogTerm, q.LastLogIndex = 0, 0
+	}
+	r.election.onRival(q)
+	if time.Since(r.favoriteAt) < tieTime && outranks(&r.favorite, q) {
+		q.LastLogTerm, q.LastLogIndex = 0, 0
+		r.forwardToRaft(ctx, rpc)
+		return
+	}
+	r.favorite = *q
+	r.forwardToRaft(ctx, rpc)
+	r.favoriteAt = time.Now()
 }
 
 // candidacy is a node's campaign in one term.

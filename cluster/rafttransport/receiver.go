@@ -66,6 +66,9 @@ type raftReceiver struct {
 	election *election
 	// firstCandidacy is the request for a vote that began the current term, if there was one.
 	firstCandidacy candidacy
+	// favorite is the last request for a pre-vote that followed no better one. Raft took it at favoriteAt.
+	favorite   raft.RequestPreVoteRequest
+	favoriteAt time.Time
 	// hasStaleLeader reports whether Raft is a candidate that knows a leader. It may be nil.
 	hasStaleLeader func() bool
 
@@ -157,11 +160,8 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 			return
 		}
 	case *raft.RequestPreVoteRequest:
-		r.forgetStaleLeader(ctx)
-		if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
-			q.LastLogTerm, q.LastLogIndex = 0, 0
-		}
-		r.election.onRival(q)
+		r.requestPreVote(ctx, rpc, q)
+		return
 	case *raft.InstallSnapshotRequest:
 		r.installSnapshot(ctx, r.streamSnapshot(ctx, rpc), q)
 		return
