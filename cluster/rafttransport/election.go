@@ -137,7 +137,8 @@ func (e *election) onRival(q *raft.RequestPreVoteRequest) {
 func outranks(a, b *raft.RequestPreVoteRequest) bool {
 	endA := raftlog.Position{Term: a.LastLogTerm, Index: a.LastLogIndex}
 	endB := raftlog.Position{Term: b.LastLogTerm, Index: b.LastLogIndex}
-	return a.Term == b.Term && (endB.Behind(endA) || endA == endB && string(a.ID) < string(b.ID))
+	winsTie := endA == endB && string(a.ID) < string(b.ID)
+	return a.Term == b.Term && (endB.Behind(endA) || winsTie)
 }
 
 // acceptPreVote reports whether Raft may count a pre-vote that was requested at sent.
@@ -158,7 +159,7 @@ const tieTime = 20 * time.Millisecond
 // requestPreVote passes a request for a pre-vote to Raft, and refuses a candidate that directly follows a better one.
 // A busy voter answers all waiting requests at once, however far apart they were sent. The candidates would split
 // the vote, which with a slow disk costs many seconds. In the other order, the worse candidate has seen the request
-// of the better one, and gives way by itself.
+// of the better one unless their link is cut, and gives way by itself.
 func (r *raftReceiver) requestPreVote(ctx context.Context, rpc raft.RPC, q *raft.RequestPreVoteRequest) {
 	r.forgetStaleLeader(ctx)
 	if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
