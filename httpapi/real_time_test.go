@@ -132,7 +132,10 @@ func TestAnswersCarryRealTime(t *testing.T) {
 func walkRoutes(t *testing.T, whileAhead, afterwards func(*apitest.Server)) {
 	broker, events := audit.New(audit.Config{}), event.NewBuffer(4096)
 	t.Cleanup(broker.Close)
-	s := correctedServer(t, whileAhead, func(c *httpapi.Config) { c.Audit, c.Events = broker, events })
+	s := correctedServer(t, whileAhead, func(c *httpapi.Config) {
+		c.Audit, c.Events = broker, events
+		c.SlowRequest = time.Hour // like a line of the log, a slow request keeps the time that the clock showed
+	})
 	file, first := filepath.Join(t.TempDir(), "audit.log"), s.Store.Index
 	events.Reset(first)
 	s.Store.Events = events
