@@ -153,8 +153,8 @@ func (e *election) acceptPreVote(sent time.Time) bool {
 	return e.lastRival.Before(sent) || time.Since(e.firstRival) > rivalPatience
 }
 
-// tieTime is the time within which two answers let their candidates begin a term together.
-const tieTime = 20 * time.Millisecond
+// splitVoteWindow is the time within which two answers let their candidates begin a term together.
+const splitVoteWindow = 20 * time.Millisecond
 
 // requestPreVote passes a request for a pre-vote to Raft, and refuses a candidate that directly follows a better one.
 // A busy voter answers all waiting requests at once, however far apart they were sent. The candidates would split
@@ -166,14 +166,14 @@ func (r *raftReceiver) requestPreVote(ctx context.Context, rpc raft.RPC, q *raft
 		q.LastLogTerm, q.LastLogIndex = 0, 0
 	}
 	r.election.onRival(q)
-	if time.Since(r.favoriteAt) < tieTime && outranks(&r.favorite, q) {
+	if time.Since(r.lastCandidateAt) < splitVoteWindow && outranks(&r.lastCandidate, q) {
 		q.LastLogTerm, q.LastLogIndex = 0, 0
 		r.forwardToRaft(ctx, rpc)
 		return
 	}
-	r.favorite = *q
+	r.lastCandidate = *q
 	r.forwardToRaft(ctx, rpc)
-	r.favoriteAt = time.Now()
+	r.lastCandidateAt = time.Now()
 }
 
 // candidacy is a node's campaign in one term.

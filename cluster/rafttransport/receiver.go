@@ -66,9 +66,10 @@ type raftReceiver struct {
 	election *election
 	// firstCandidacy is the request for a vote that began the current term, if there was one.
 	firstCandidacy candidacy
-	// favorite is the last request for a pre-vote that followed no better one. Raft took it at favoriteAt.
-	favorite   raft.RequestPreVoteRequest
-	favoriteAt time.Time
+	// lastCandidate is the last request for a pre-vote that followed no better one. Raft took it at
+	// lastCandidateAt.
+	lastCandidate   raft.RequestPreVoteRequest
+	lastCandidateAt time.Time
 	// hasStaleLeader reports whether Raft is a candidate that knows a leader. It may be nil.
 	hasStaleLeader func() bool
 
