@@ -25,7 +25,7 @@ import (
 
 // version is the number of this release. It stands only here: scripts/version reads this line for
 // the packages and the image. A build may override it with -ldflags "-X main.version=…".
-var version = "0.9.0"
+var version = "0.10.0"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -86,7 +86,7 @@ func startNode(t *testing.T, id string, blocks ...string) *node {
 }
 
 // exampleVersion is the version of the servers in the examples.
-const exampleVersion = "0.9.0"
+const exampleVersion = "0.10.0"
 
 // response is the response to a request.
 type response struct {

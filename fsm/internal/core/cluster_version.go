@@ -69,7 +69,9 @@ import (
 //   - ResidentVersion: each mount, rule and identity has its namespace. Raising the version adds the missing ones.
 //   - teamReceiptVersion: a full table of receipts evicts those of the team that has the most.
 //   - joinCoverVersion: a lock of descendants follows the metadata of a key that joins a customer.
-const ClusterVersion = 10
+//
+// Version 11 is that of release 0.10.0. The constants of its changes stand beside their code.
+const ClusterVersion = 11
 
 // The changes of cluster version 1. Two more have no constant here, because the proposer checks
 // them: a mount may be local, and an audit device may have the option skip_test.
