@@ -1,9 +1,10 @@
-// Command conformance runs the conformance suite inside a namespace, as that namespace's administrator.
+// Command conformance runs the conformance suite, and judges its results. With -inside, the suite runs in a
+// new namespace, as that namespace's administrator.
 //
-//	conformance -suite=BINARY -addr=http://127.0.0.1:8200 -token=ROOT_TOKEN
+//	conformance -suite=BINARY -addr=http://127.0.0.1:8200 -token=ROOT_TOKEN [-inside]
 //
-// Contract: it succeeds if exactly the cases in needs_root.txt fail. It leaves its namespace behind, so it
-// suits only a throw-away cluster.
+// Contract: it succeeds if exactly the cases in differs.txt fail, and inside a namespace also those in
+// needs_root.txt. It leaves its data behind, so it suits only a throw-away cluster.
 package main
 
 import (
@@ -26,15 +27,27 @@ func main() {
 	suite := flag.String("suite", "", "binary of the conformance suite")
 	addr := flag.String("addr", "http://127.0.0.1:8200", "address of the server")
 	token := flag.String("token", "root", "root token")
+	inside := flag.Bool("inside", false, "run inside a namespace")
 	flag.Parse()
+	run := runInRoot
+	if *inside {
+		run = runInNamespace
+	}
 	if err := run(context.Background(), *suite, *addr, *token, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// run passes args on to the suite.
-func run(ctx context.Context, suite, addr, rootToken string, args []string) error {
+func runInRoot(ctx context.Context, suite, addr, rootToken string, args []string) error {
+	results, err := runSuite(ctx, suite, addr, rootToken, args)
+	if err != nil {
+		return err
+	}
+	return judge(os.Stdout, results, parseList(differs))
+}
+
+func runInNamespace(ctx context.Context, suite, addr, rootToken string, args []string) error {
 	server, err := url.Parse(addr)
 	if err != nil {
 		return err
@@ -47,17 +60,26 @@ func run(ctx context.Context, suite, addr, rootToken string, args []string) erro
 	proxy := startProxy(server, name, rootToken)
 	defer proxy.Close()
 
-	cmd := exec.CommandContext(ctx, suite, append([]string{"-json", "-addr", proxy.URL, "-token", admin}, args...)...)
+	results, err := runSuite(ctx, suite, proxy.URL, admin, args)
+	if err != nil {
+		return err
+	}
+	return judge(os.Stdout, results, parseList(differs+needsRoot))
+}
+
+// runSuite passes args on to the suite.
+func runSuite(ctx context.Context, suite, addr, token string, args []string) ([]result, error) {
+	cmd := exec.CommandContext(ctx, suite, append([]string{"-json", "-addr", addr, "-token", token}, args...)...)
 	cmd.Stderr = os.Stderr
 	output, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != 1) {
-		return fmt.Errorf("running the suite: %w", err) // 1 means that a case has failed
+		return nil, fmt.Errorf("running the suite: %w", err) // 1 means that a case has failed
 	}
 	results, err := decodeResults(output)
 	if err != nil {
-		return fmt.Errorf("reading the results of the suite: %w", err)
+		return nil, fmt.Errorf("reading the results of the suite: %w", err)
 	}
-	return judge(os.Stdout, results, parseList(needsRoot))
+	return results, nil
 }
 
 // createNamespace returns the token of the namespace's administrator.

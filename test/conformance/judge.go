@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+//go:embed differs.txt
+var differs string
+
 //go:embed needs_root.txt
 var needsRoot string
 
@@ -22,8 +25,8 @@ func parseList(list string) (patterns []string) {
 	return patterns
 }
 
-// judge prints each failed case that is not listed, each listed case that has passed, and the totals. It returns an
-// error if there is such a case.
+// judge prints each case that has failed or is listed, and the totals. It returns an error unless exactly the
+// listed cases have failed.
 func judge(w io.Writer, results []result, listed []string) error {
 	var passed, excused, wrong int
 	for _, r := range results {
@@ -34,19 +37,20 @@ func judge(w io.Writer, results []result, listed []string) error {
 		switch {
 		case r.Pass && isListed:
 			wrong++
-			fmt.Fprintf(w, "PASS %s: remove it from needs_root.txt\n", r.ID)
+			fmt.Fprintf(w, "PASS %s: remove it from differs.txt or needs_root.txt\n", r.ID)
 		case r.Pass:
 			passed++
 		case isListed:
 			excused++
+			fmt.Fprintf(w, "SKIP %s\n", r.ID)
 		default:
 			wrong++
 			fmt.Fprintf(w, "FAIL %s: %s\n", r.ID, strings.Join(r.Failures, "; "))
 		}
 	}
-	fmt.Fprintf(w, "%d passed, %d need the root namespace, %d unexpected\n", passed, excused, wrong)
+	fmt.Fprintf(w, "%d passed, %d failed, %d skipped\n", passed, wrong, excused)
 	if wrong > 0 {
-		return fmt.Errorf("%d cases have an unexpected result inside a namespace", wrong)
+		return fmt.Errorf("%d cases have an unexpected result", wrong)
 	}
 	return nil
 }
