@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -22,9 +23,10 @@ type releasedEntry struct {
 	State   []byte            `cbor:"3,keyasint,omitempty"` // snapshot.Digest afterwards, or nil
 }
 
-// TestReleasedLogsGiveTheSameState applies logs that a released build wrote, all at cluster version
-// 0, and expects the results and the state hashes of that build. During a rolling upgrade both
-// builds apply the same log, so the files are kept for ever and never written again.
+// TestReleasedLogsGiveTheSameState applies logs that a released build has applied, and expects the results and
+// the state hashes of that build. During a rolling upgrade both builds apply the same log, and every later
+// release replays it from disks and archives. So the files are kept for ever and never written again.
+// testdata/released/README.md says what they cover.
 func TestReleasedLogsGiveTheSameState(t *testing.T) {
 	files, err := filepath.Glob("testdata/released/*.log.zst")
 	if err != nil || len(files) == 0 {
@@ -36,18 +38,15 @@ func TestReleasedLogsGiveTheSameState(t *testing.T) {
 			if testing.Short() && !strings.Contains(file, "random") {
 				t.Skip("a short run applies the random logs only")
 			}
-			m := fsm.New()
-			for i, e := range readReleased(t, file) {
-				compareReleased(t, m, uint64(i+1), e)
-			}
-			if err := m.Check(); err != nil {
-				t.Error(err)
+			for n, log := range readReleased(t, file) {
+				t.Run(strconv.Itoa(n), func(t *testing.T) { replayReleased(t, log) })
 			}
 		})
 	}
 }
 
-func readReleased(t *testing.T, file string) []releasedEntry {
+// readReleased returns the logs of a file, which is a compressed sequence of CBOR arrays.
+func readReleased(t *testing.T, file string) (logs [][]releasedEntry) {
 	t.Helper()
 	compressed, err := os.ReadFile(file)
 	if err != nil {
@@ -62,11 +61,25 @@ func readReleased(t *testing.T, file string) []releasedEntry {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var entries []releasedEntry
-	if err := cbor.Unmarshal(plain, &entries); err != nil {
-		t.Fatal(err)
+	for len(plain) > 0 {
+		var log []releasedEntry
+		if plain, err = cbor.UnmarshalFirst(plain, &log); err != nil {
+			t.Fatal(err)
+		}
+		logs = append(logs, log)
 	}
-	return entries
+	return logs
+}
+
+func replayReleased(t *testing.T, log []releasedEntry) {
+	t.Helper()
+	m := fsm.New()
+	for i, e := range log {
+		compareReleased(t, m, uint64(i+1), e)
+	}
+	if err := m.Check(); err != nil {
+		t.Error(err)
+	}
 }
 
 // compareReleased applies one entry and checks it against the released build's hashes.
