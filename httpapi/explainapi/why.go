@@ -132,7 +132,7 @@ func findDescendant(rq *request.Context, accessor token.Accessor) (*request.Insp
 	}
 	var held bool
 	rq.Scope().View(func(v fsm.ScopeView) {
-		held = rq.CallerView(v).Tokens().Holds(fsm.OwnTrees{Token: rq.Caller.Hash}, accessor, rq.State.Now)
+		held = rq.CallerView(v).Tokens().Holds(fsm.OwnTrees{Token: rq.Caller.Hash}, accessor, 0) // Inspect judges expiry
 	})
 	if !held {
 		return nil, errNoDescendant

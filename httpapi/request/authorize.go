@@ -13,8 +13,9 @@ import (
 // callerLookup holds the variables that identifyCaller changes inside its view. They are part of the
 // Context, because local variables would escape to the heap.
 type callerLookup struct {
-	known bool
-	turn  callerTurn
+	known    bool
+	expiring bool // see Tokens.isExpiring
+	turn     callerTurn
 }
 
 // identifyCaller looks up the caller on the local replica, and returns its admission. It leaves
@@ -41,7 +42,8 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		rq.State.Epoch = v.Epoch()
 		rq.State.Version = v.StateVersion()
 		rq.State.AuditTable = v.Audit()
-		rq.Caller, caller.known = g.findCaller(v)
+		rq.Caller, caller.known = g.findCaller(v, rq.State.Now)
+		caller.expiring = !caller.known && rq.Tokens().isExpiring(v, g.findCaller)
 		if !caller.known || rq.Memory().lacksMemoryForToken(v, &rq.Caller) {
 			return
 		}
@@ -70,6 +72,12 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		return a, nil
 	}
 	rq.Caller = token.Record{}
+	if caller.expiring {
+		if err := rq.Tokens().logPresentTime(); err != nil {
+			return Admission{}, err
+		}
+		return g.identifyCaller(rt)
+	}
 	adopted, err := rq.Tokens().adoptUnknown(rq.Input.Token)
 	if err != nil || !adopted {
 		return g.withoutToken(), err
@@ -164,12 +172,12 @@ func (g Gatekeeper) createOrUpdate(v fsm.ScopeView, rt *Route) {
 	}
 }
 
-func (g Gatekeeper) findCaller(v fsm.ScopeView) (token.Record, bool) {
+func (g Gatekeeper) findCaller(v fsm.ScopeView, now token.Instant) (token.Record, bool) {
 	rq := g.rq
 	if rq.Auth.batch == nil {
-		return fsm.AcrossNamespaces(v).LookupCaller(rq.KeyResolver().CallerHash(), rq.State.Now)
+		return fsm.AcrossNamespaces(v).LookupCaller(rq.KeyResolver().CallerHash(), now)
 	}
-	if !rq.Clock().batchAlive(fsm.AcrossNamespaces(v).HomeOfBatch(rq.Auth.batch), rq.Auth.batch) {
+	if !rq.Node.batchAlive(fsm.AcrossNamespaces(v).HomeOfBatch(rq.Auth.batch), rq.Auth.batch, now) {
 		return token.Record{}, false
 	}
 	return fsm.AcrossNamespaces(v).BatchRecord(rq.Auth.batch, rq.KeyResolver().CallerHash()), true

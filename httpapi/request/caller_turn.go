@@ -48,7 +48,7 @@ func (c *callerTurn) postpones(rq *Context, v fsm.ScopeView, h token.Hash, batch
 
 func (c *callerTurn) findTeam(rq *Context, v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken) {
 	if batch != nil {
-		if home := v.HomeOfBatch(batch); home.Namespace() != namespace.Root && rq.Clock().batchAlive(home, batch) {
+		if home := v.HomeOfBatch(batch); home.Namespace() != namespace.Root && rq.Node.batchAlive(home, batch, rq.State.Now) {
 			c.home = home.Namespace()
 		}
 	} else if home := v.NamespaceOfToken(fsm.Target{Token: h}); home != namespace.Root && v.Tokens().IsAlive(h, rq.State.Now) {

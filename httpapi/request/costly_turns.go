@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
@@ -116,13 +115,10 @@ func (p Pacer) checkCallerExists() error {
 	if rq.Caller.UseLimited() && rq.Caller.UsesLeft == 0 {
 		return nil // this request has taken the last use, and is still served
 	}
-	var known bool
-	rq.Scope().View(func(v fsm.ScopeView) {
-		rq.ReadClock(v)
-		_, known = rq.Gatekeeper().findCaller(v)
-	})
+	rq.Scope().View(rq.ReadClock)
+	_, known, err := rq.Tokens().findFinal(rq.Gatekeeper().findCaller)
 	if !known {
 		return apierror.ErrPermissionDenied
 	}
-	return nil
+	return err
 }

@@ -18,21 +18,26 @@ type Tokens struct{ rq *Context }
 func (rq *Context) Tokens() Tokens { return Tokens{rq} }
 
 // Find looks up a service token on the local replica. It finds the caller even if this request
-// has consumed its last use.
+// has consumed its last use. It also finds a token whose expiry is not final, so that a revocation or a
+// lock reaches that token. An answer about a token's rights needs FindByID, FindAccessor or Inspect.
 func (ts Tokens) Find(t fsm.Target) (rec token.Record, ok bool) {
+	rec, ok, _ = ts.findTarget(t)
+	return rec, ok
+}
+
+// findTarget is Find with the error of findFinal.
+func (ts Tokens) findTarget(t fsm.Target) (rec token.Record, ok bool, err error) {
 	rq := ts.rq
 	switch {
 	case rq.Caller.Hash == t.Token, t.Accessor != "" && rq.Caller.Accessor == t.Accessor:
-		return rq.Caller, true
+		return rq.Caller, true, nil
 	}
-	rq.Scope().View(func(v fsm.ScopeView) {
+	return ts.findFinal(func(v fsm.ScopeView, now token.Instant) (token.Record, bool) {
 		if t.Token.IsZero() {
-			rec, ok = v.LookupAccessor(t.Accessor, rq.State.Now)
-		} else {
-			rec, ok = v.Lookup(t.Token, rq.State.Now)
+			return v.LookupAccessor(t.Accessor, now)
 		}
+		return v.Lookup(t.Token, now)
 	})
-	return rec, ok
 }
 
 // FindListed looks up the token named by the field "accessor" among those that a search shows: the tokens in and
@@ -41,10 +46,11 @@ func (ts Tokens) FindListed() (rec token.Record, ok bool) {
 	return ts.FindBelow(fsm.Target{Accessor: token.Accessor(ts.rq.Fields.Text("accessor"))})
 }
 
-// FindBelow looks up a service token in or below the namespace of the request.
+// FindBelow is Find for a service token in or below the namespace of the request.
 func (ts Tokens) FindBelow(target fsm.Target) (rec token.Record, ok bool) {
-	rq := ts.rq
-	rq.Scope().View(func(v fsm.ScopeView) { rec, ok = v.LookupBelow(target, rq.State.Now) })
+	rec, ok, _ = ts.findFinal(func(v fsm.ScopeView, now token.Instant) (token.Record, bool) {
+		return v.LookupBelow(target, now)
+	})
 	return rec, ok
 }
 
@@ -68,8 +74,8 @@ func (ts Tokens) FindByID(id token.ID) (rec token.Record, ok bool, err error) {
 	rq := ts.rq
 	if !IsBatchToken(id) {
 		target := fsm.Target{Token: rq.KeyResolver().TokenHash(id)}
-		if rec, ok = ts.Find(target); ok {
-			return rec, true, nil
+		if rec, ok, err = ts.findTarget(target); ok {
+			return rec, true, err
 		}
 		adopted, err := ts.adoptUnknown(id)
 		if adopted {
@@ -82,8 +88,9 @@ func (ts Tokens) FindByID(id token.ID) (rec token.Record, ok bool, err error) {
 		return rec, false, err
 	}
 	hash := rq.KeyResolver().TokenHash(id)
-	rq.Scope().View(func(v fsm.ScopeView) { rec, ok = v.BatchRecord(b, hash), rq.Clock().batchAlive(v, b) })
-	return rec, ok, nil
+	return ts.findFinal(func(v fsm.ScopeView, now token.Instant) (token.Record, bool) {
+		return v.BatchRecord(b, hash), rq.Node.batchAlive(v, b, now)
+	})
 }
 
 // FindAccessor looks up the token named by the field "accessor".
@@ -92,11 +99,11 @@ func (ts Tokens) FindAccessor() (token.Record, error) {
 	if a == "" {
 		return token.Record{}, apierror.ErrMissingAccessor
 	}
-	rec, ok := ts.Find(fsm.Target{Accessor: token.Accessor(a)})
+	rec, ok, err := ts.findTarget(fsm.Target{Accessor: token.Accessor(a)})
 	if !ok {
 		return rec, apierror.ErrInvalidAccessor
 	}
-	return rec, nil
+	return rec, err
 }
 
 // ParentAccessor returns the accessor of a token's parent, or "". id and rec are the value and the

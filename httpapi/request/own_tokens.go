@@ -46,15 +46,15 @@ func (n *Node) isSignIn(rec *token.Record) bool {
 	return slices.Contains(MethodsOfPeople, mt.Type)
 }
 
-// FindOwn looks up the caller or one of its tokens on the local replica. A foreign token is
-// not found.
+// FindOwn is Find for the caller or one of its tokens. A foreign token is not found.
 func (ts Tokens) FindOwn(a token.Accessor) (rec token.Record, ok bool) {
 	rq := ts.rq
 	h := rq.Holder()
-	rq.Scope().View(func(v fsm.ScopeView) {
-		if rq.CallerView(v).Tokens().Holds(h, a, rq.State.Now) {
-			rec, ok = v.LookupBelow(fsm.Target{Accessor: a}, rq.State.Now)
+	rec, ok, _ = ts.findFinal(func(v fsm.ScopeView, now token.Instant) (token.Record, bool) {
+		if !rq.CallerView(v).Tokens().Holds(h, a, now) {
+			return token.Record{}, false
 		}
+		return v.LookupBelow(fsm.Target{Accessor: a}, now)
 	})
 	return rec, ok
 }

@@ -93,9 +93,9 @@ func (c Clock) NoteDeadline(deadline token.Instant) (resumed token.Instant) {
 
 // batchAlive is fsm.ScopeView.BatchAlive. It notes the deadline again, because the node that has issued
 // the token may have stopped since.
-func (c Clock) batchAlive(v fsm.ScopeView, b *fsm.BatchToken) bool {
-	if clock := c.node.store.clock; clock != nil && b.Created.Add(b.TTL) > v.Now(0) {
+func (n *Node) batchAlive(v fsm.ScopeView, b *fsm.BatchToken, now token.Instant) bool {
+	if clock := n.store.clock; clock != nil && b.Created.Add(b.TTL) > v.Now(timeOfLog) {
 		clock.NoteDeadline(b.Created.Add(b.TTL))
 	}
-	return v.BatchAlive(b, c.now)
+	return v.BatchAlive(b, now)
 }

@@ -21,6 +21,7 @@ type InspectedToken struct {
 	// BatchParent is the accessor of the parent of a batch token.
 	BatchParent token.Accessor
 	alive       bool
+	expiring    bool // see Tokens.isExpiring
 	turn        callerTurn
 }
 
@@ -33,24 +34,30 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		return nil, err
 	}
 	t := new(InspectedToken)
+	var hash token.Hash
 	if id != "" {
-		t.Record.Hash = rq.KeyResolver().TokenHash(id)
+		hash = rq.KeyResolver().TokenHash(id)
+	}
+	if batch != nil {
+		t.BatchParent = batch.Parent
+	}
+	lookUp := func(v fsm.ScopeView, now token.Instant) (token.Record, bool) {
+		switch {
+		case batch != nil:
+			return v.BatchRecord(batch, hash), rq.Node.batchAlive(v, batch, now)
+		case id != "":
+			return v.Lookup(hash, now)
+		}
+		return v.LookupAccessor(accessor, now)
 	}
 	isCaller := id != "" && id == rq.Input.Token
 	err = t.turn.view(rq, nil, func(v fsm.ScopeView) {
-		now := rq.State.Now
-		switch {
-		case isCaller && t.turn.postpones(rq, v, t.Record.Hash, batch):
+		if isCaller && t.turn.postpones(rq, v, hash, batch) {
 			return
-		case batch != nil:
-			t.Record = v.BatchRecord(batch, t.Record.Hash)
-			t.alive = rq.Clock().batchAlive(v, batch)
-			t.BatchParent = batch.Parent
-		case id != "":
-			t.Record, t.alive = v.Lookup(t.Record.Hash, now)
-		default:
-			t.Record, t.alive = v.LookupAccessor(accessor, now)
 		}
+		now := rq.State.Now
+		t.Record, t.alive = lookUp(v, now)
+		t.expiring = !t.alive && ts.isExpiring(v, lookUp)
 		t.Status = statusOf(v, t.Record.Hash, batch, now)
 		t.InDoubt = t.alive && rq.Clock().inDoubt(v, &t.Record, batch)
 		if isCaller && t.alive {
@@ -74,6 +81,12 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 	if t.alive {
 		rq.KeyResolver().LimitToKey(&t.Record, id, &t.Status)
 		return t, nil
+	}
+	if t.expiring {
+		if err := ts.logPresentTime(); err != nil {
+			return nil, err
+		}
+		return ts.Inspect(id, accessor)
 	}
 	if adopted, err := ts.adoptUnknown(id); !adopted {
 		return nil, err
