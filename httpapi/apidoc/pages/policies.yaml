@@ -291,6 +291,9 @@ routes:
 
   - route: POST sys/capabilities
     summary: Lists the capabilities of a token on some paths.
+    description: A token whose requests are refused has only `deny`, and the answer has a warning. That
+      holds for a disabled or deleted entity, a lock, an incident, a locked namespace, an empty budget, and
+      the token of a sign-in or a consent. The question costs the token nothing.
     parameters:
       token: (required) The token to ask about.
     data:
