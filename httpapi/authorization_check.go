@@ -15,7 +15,7 @@ import (
 )
 
 // checkRoute describes sys/grove/authorize to the decoder. The route is not in the table: it needs
-// no policy, consumes a use only on request, and gateways call it with any method.
+// no policy, charges only an allowed check, and gateways call it with any method.
 var checkRoute = request.Route{Path: policycheck.Route, Entrance: request.Check, Scoped: true}
 
 // isGatewayPath reports whether a URL path is that of a gateway's check.

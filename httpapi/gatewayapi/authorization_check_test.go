@@ -16,16 +16,16 @@ func TestCheckAnswersQuestions(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t).OpenShop()
 	id := s.ShopToken(obj{"num_uses": 2})
-	s.Get(id, apitest.ReadOrder).Want(200).Is("data.allowed", true).HasHeader("X-Grove-Display-Name", "token")
+	s.Get(id, apitest.ReadOrder+"&charge=false").Want(200).Is("data.allowed", true).HasHeader("X-Grove-Display-Name", "token")
 	s.Get(s.ShopToken(obj{"type": "batch"}), apitest.ChargeOrder+"1").Want(200)
-	s.Get(id, apitest.AuthorizePath+"?path=app/shop/x&capability=delete&charge=true").Want(403).HasHeader("X-Grove-Accessor")
+	s.Get(id, apitest.AuthorizePath+"?path=app/shop/x&capability=delete").Want(403).HasHeader("X-Grove-Accessor")
 	s.Get("", apitest.ReadOrder).Want(401).HasHeader("WWW-Authenticate", `Bearer realm="grove"`)
 	s.Get(s.TeamToken(), apitest.AuthorizePath+"?path=auth/token/lookup-self&capability=read").Want(200)
 
 	yes, no := obj{"path": "app/shop", "capability": "list"}, obj{"path": "sys/audit", "capability": "sudo"}
-	a := s.Post(id, apitest.AuthorizePath, obj{"questions": arr{yes, no}, "charge": true}).Want(200).Is("data.allowed", false)
+	a := s.Post(id, apitest.AuthorizePath, obj{"questions": arr{yes, no}}).Want(200).Is("data.allowed", false)
 	s.WantUses(id, 2)
-	s.Post(id, apitest.AuthorizePath, obj{"questions": arr{yes, yes}, "charge": true}).Is("data.allowed", true).Is("data.token.num_uses", 1)
+	s.Post(id, apitest.AuthorizePath, obj{"questions": arr{yes, yes}}).Is("data.allowed", true).Is("data.token.num_uses", 1)
 	a.Is("data.results", arr{apitest.Merged(yes, obj{"allowed": true}), apitest.Merged(no, obj{"allowed": false})}).Is("data.token.meta.team", "a")
 }
 
@@ -65,7 +65,8 @@ func TestCheckRefusesInvalidFields(t *testing.T) {
 	s.Get(rootID, apitest.ReadOrder+"&path=app/y").Want(400)
 	s.Post(rootID, apitest.AuthorizePath+"?charge=true", one).Refused(400, "in the body")
 	s.Call("GET", rootID, apitest.ReadOrder, nil, apitest.WrapHeader, "60").Refused(400, "wrapped")
-	s.Call("GET", rootID, apitest.ChargeOrder, nil, "Idempotency-Key", "k").Refused(400, "request_id")
+	s.Call("GET", rootID, apitest.ReadOrder, nil, "Idempotency-Key", "k").Want(200) // nothing is charged
+	s.Call("GET", s.Token(obj{"num_uses": 1}), apitest.ReadOrder, nil, "Idempotency-Key", "k").Refused(400, "request_id")
 	s.Delete(rootID, apitest.AuthorizePath).Want(405)
 	s.Get(s.Token(obj{"num_uses": 1}), apitest.ChargeOrder+"1").Refused(400, "cluster version 2")
 }
@@ -90,7 +91,7 @@ func TestCheckChargesOncePerRequestID(t *testing.T) {
 		{0, apitest.ChargeOrder + "last", 200, -1},
 		{0, apitest.ChargeOrder + "a", 200, -1},
 		{0, apitest.ChargeOrder + "new", 401, -1},
-		{0, apitest.ReadOrder + "&request_id=last", 401, -1},
+		{0, apitest.ReadOrder + "&charge=false&request_id=last", 401, -1},
 		{receipt.Lifetime, apitest.ChargeOrder + "last", 401, -1},
 	} {
 		s.Clock = s.Clock.Add(step.wait)
@@ -183,7 +184,7 @@ func TestGatewayPathsNeverGiveMore(t *testing.T) {
 
 func TestGatewayHeadersNeverGiveMore(t *testing.T) {
 	t.Parallel()
-	s := apitest.NewServer(t).OpenShop(obj{"charge": true})
+	s := apitest.NewServer(t).OpenShop()
 	id := s.ShopToken(obj{"num_uses": 3})
 	s.ThroughGateway(id, "GET", "/admin/x", "X-Forwarded-Uri", "/").Want(403)
 	s.ThroughGateway(id, "DELETE", "/", "X-Forwarded-Method", "GET").Want(403)
@@ -238,7 +239,7 @@ func TestManyQuestionsAndTrustedAddresses(t *testing.T) {
 
 func TestGatewayConfiguration(t *testing.T) {
 	t.Parallel()
-	s := apitest.NewServer(t).OpenShop(obj{"charge": true})
+	s := apitest.NewServer(t).OpenShop()
 	for want, body := range map[string]obj{
 		"want nginx": {"preset": "apache"}, "set preset": {"preset": ""}, "below app/": {"path_prefix": "sys"}, "wildcards": {"path_prefix": "app/*"},
 		"path_prefix": {"path_prefix": "app/../sys"}, "name of a header": {"uri_header": "a b"}, "needs trusted": {"client_address_header": "X-Real-Ip"},

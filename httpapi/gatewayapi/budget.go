@@ -12,7 +12,7 @@ import (
 )
 
 // defaultCost is the number of units that an allowed check takes from the budgets of its token. It
-// does not depend on "charge", so that no existing gateway or service lets a budget go uncounted.
+// does not depend on "charge", which concerns only uses.
 const defaultCost = 1
 
 // readCost takes the cost from the fields of a service.
@@ -49,7 +49,7 @@ func (c *Check) spendBudget() error {
 		return nil
 	case c.requestID != "":
 		command.Key = c.budgetReceipt
-	case rq.Input.HTTP.Header["Idempotency-Key"] != nil && !c.FromGateway():
+	case c.hasIdempotencyKey():
 		return errIdempotencyKey
 	}
 	r, err := rq.Propose(command)

@@ -2,9 +2,9 @@
 // (sys/grove/authorize), and stores the configurations of gateways (sys/grove/gateways).
 //
 // Contract: the token under test is the caller, and needs no policy for the check itself. A check
-// fails closed. It consumes a use only if it asks for that and is allowed. An allowed check always
-// pays from the budgets of the token. A check is linearizable, unless a listener with stale_reads
-// allows it without a charge.
+// fails closed. An allowed check pays from the budgets of the token, and consumes a use unless it or
+// its gateway has charge=false. A check is linearizable, unless a listener with stale_reads allows
+// it without a charge.
 package gatewayapi
 
 import (
@@ -250,8 +250,8 @@ func (c *Check) MayCharge() bool {
 	return c.rq.Caller.Budget != 0 || c.charge && c.rq.Caller.UseLimited()
 }
 
-// Charge consumes one use of a use-limited token if the check asks for it and is allowed, and pays from
-// the budgets of the token.
+// Charge consumes one use of a use-limited token if the check is allowed and has not waived that, and
+// pays from the budgets of the token.
 func (c *Check) Charge() error {
 	rq := c.rq
 	if rq.Caller.Budget != 0 && rq.Auth.Decision.Allowed && !c.paid {
@@ -266,6 +266,8 @@ func (c *Check) Charge() error {
 			return requestIDFeature.Refusal()
 		}
 		command = &fsm.ChargeToken{Caller: rq.CommandCaller(), Key: c.receiptKey(&rq.Caller)}
+	} else if c.hasIdempotencyKey() {
+		return errIdempotencyKey
 	}
 	r, err := rq.Propose(command)
 	switch {
@@ -281,6 +283,12 @@ func (c *Check) Charge() error {
 		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
 	}
 	return nil
+}
+
+// hasIdempotencyKey reports whether a service relies on that header to make a repeat free. At a
+// gateway, the header is the client's and means nothing.
+func (c *Check) hasIdempotencyKey() bool {
+	return c.rq.Input.HTTP.Header["Idempotency-Key"] != nil && !c.FromGateway()
 }
 
 // AuditData returns the request data for audit records, and its keys that are not hashed. It omits

@@ -15,8 +15,9 @@ var Schema = &engine.Schema{
 			{Name: "path_prefix", Kind: engine.Text,
 				Help: "Policies see the path of a request below this prefix. A new gateway has app/NAME. " +
 					"{host} stands for the host."},
-			{Name: "charge", Kind: engine.Boolean,
-				Help: "Each allowed request consumes one use of a limited token."},
+			{Name: "charge", Kind: engine.Boolean, Default: "true",
+				Help: "Each allowed request consumes one use of a use-limited token. " +
+					"Turn this off only if the application checks the token with Grove again."},
 			{Name: "token_from", Kind: engine.Strings, Default: "header:X-Vault-Token,bearer",
 				Help: "Where clients send their token: bearer, header:NAME, cookie:NAME or query:NAME."},
 			{Name: "response_headers", Kind: engine.Strings, Default: "display_name,accessor",

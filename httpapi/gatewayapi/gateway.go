@@ -66,7 +66,12 @@ type gateway struct {
 	TrustedAddresses    []string `json:"trusted_addresses"`
 	TokenFrom           []string `json:"token_from"`
 	ResponseHeaders     []string `json:"response_headers"`
-	Charge              bool     `json:"charge"`
+
+	// Uncharged records an explicit charge=false. The key "charge" cannot, because releases before 0.10.0
+	// store false there by default. Charge is the opposite of Uncharged, and is stored for their nodes.
+	// If one of them changes the gateway, it drops Uncharged, and the gateway charges again.
+	Charge    bool `json:"charge"`
+	Uncharged bool `json:"uncharged,omitempty"`
 
 	// These keys are absent unless they are set: see optionsVersion.
 	AllowPreflight    bool     `json:"allow_preflight,omitempty"`
@@ -125,6 +130,7 @@ func decodeGateway(stored []byte) (*gateway, error) {
 	if err := json.Unmarshal(stored, g); err != nil {
 		return nil, fmt.Errorf("decoding a gateway: %w", err)
 	}
+	g.Charge = !g.Uncharged
 	for i, name := range g.headerNames() {
 		*name = http.CanonicalHeaderKey(cmp.Or(*name, presets[g.Preset][i]))
 	}

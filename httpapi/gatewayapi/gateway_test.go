@@ -176,7 +176,7 @@ path "app/shop/drop/*" { capabilities = ["delete"] }`}).Want(204)
 
 func TestGatewayPreflight(t *testing.T) {
 	t.Parallel()
-	s := apitest.NewServer(t).OpenShop(obj{"charge": true})
+	s := apitest.NewServer(t).OpenShop()
 	preflight := []string{"Origin", "https://app.example", "Access-Control-Request-Method", "PUT"}
 	s.ThroughGateway("", "OPTIONS", "/x", preflight...).Want(401)
 
@@ -204,7 +204,7 @@ func TestGatewayOptionsWaitForTheClusterVersion(t *testing.T) {
 	s.Post(rootID, apitest.ShopGateway, s.Get(rootID, apitest.ShopGateway).Is("data.allow_preflight", false).Is("data.extra_methods", arr{}).At("data")).Want(204)
 	var settings setting.Table
 	s.Store.View(func(m *fsm.Machine) { settings = m.Settings() })
-	if stored, _ := settings.Get("gateway/shop"); !bytes.HasSuffix(stored, []byte(`"charge":false}`)) {
+	if stored, _ := settings.Get("gateway/shop"); !bytes.HasSuffix(stored, []byte(`"charge":true}`)) {
 		t.Errorf("stored %s, want no key that version 3 lacks", stored)
 	}
 	options := []obj{{"preset": "ingress-nginx"}, {"allow_preflight": true}, {"allow_encoded_slash": true}, {"extra_methods": "LOCK:update"}}
@@ -216,6 +216,39 @@ func TestGatewayOptionsWaitForTheClusterVersion(t *testing.T) {
 		s.Post(rootID, apitest.ShopGateway, option).Want(204)
 	}
 	s.Get(rootID, apitest.ShopGateway).Is("data.allow_preflight", true).Is("data.allow_encoded_slash", true).Is("data.extra_methods", arr{"LOCK:update"})
+}
+
+func TestGatewayKeepsAnExplicitChargeFalse(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t).OpenShop()
+	id, uses := s.ShopToken(obj{"num_uses": 9}), 9
+	for _, step := range []struct {
+		change  obj
+		charges bool
+	}{
+		{obj{"charge": false}, false},
+		{obj{"audience": "shop"}, false},
+		{obj{"charge": true}, true},
+		{obj{"charge": "false"}, false},
+		{obj{"charge": ""}, true},
+		{obj{"charge": false}, false},
+		{obj{"charge": nil}, true},
+	} {
+		s.Post(rootID, apitest.ShopGateway, step.change).Want(204)
+		read := s.Get(rootID, apitest.ShopGateway).Is("data.charge", step.charges)
+		s.Post(rootID, apitest.ShopGateway, read.At("data")).Want(204)
+		s.ThroughGateway(id, "GET", "/").Want(200)
+		if step.charges {
+			uses--
+		}
+		s.WantUses(id, uses)
+
+		var stored []byte
+		s.Store.View(func(m *fsm.Machine) { stored, _ = m.Settings().Get("gateway/shop") })
+		if want := fmt.Sprintf(`"charge":%t`, step.charges); !bytes.Contains(stored, []byte(want)) {
+			t.Errorf("after %v: stored %s, want %s for the nodes of earlier releases", step.change, stored, want)
+		}
+	}
 }
 
 func TestGatewayHeadersAreBounded(t *testing.T) {

@@ -70,7 +70,8 @@ func (c *Check) ReadFields() error {
 	if err != nil {
 		return err
 	}
-	c.charge, c.requestID, c.gatewayName = fields.Boolean("charge"), fields.Text("request_id"), fields.Text("gateway")
+	c.charge = wantsCharge(rq.Input.Data["charge"], fields)
+	c.requestID, c.gatewayName = fields.Text("request_id"), fields.Text("gateway")
 	c.namespace = fields.Text(namespaceField)
 	switch {
 	case len(unknown) > 0:
@@ -80,8 +81,6 @@ func (c *Check) ReadFields() error {
 		return apierror.BadRequest("a POST takes its fields in the body, not in the query")
 	case rq.Input.WrapTTL > 0:
 		return apierror.BadRequest("header X-Vault-Wrap-TTL: a decision cannot be wrapped")
-	case c.charge && c.requestID == "" && rq.Input.HTTP.Header["Idempotency-Key"] != nil:
-		return errIdempotencyKey
 	case len(c.requestID) > maxRequestID || len(c.gatewayName) > maxName:
 		return apierror.BadRequest("request_id has at most %d bytes, and gateway at most %d", maxRequestID, maxName)
 	}
@@ -94,6 +93,12 @@ func (c *Check) ReadFields() error {
 		return err
 	}
 	return c.readQuestions(list, fields)
+}
+
+// wantsCharge returns the field "charge", which is true unless the request says false. sent is its
+// raw value, because the decoder turns null and an empty text into false.
+func wantsCharge(sent any, fields engine.Values) bool {
+	return sent == nil || sent == "" || fields.Boolean("charge")
 }
 
 func (c *Check) readQuestions(list any, fields engine.Values) error {

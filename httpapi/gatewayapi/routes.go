@@ -34,7 +34,9 @@ type gatewayData struct {
 	ClientCertificateHeader string `json:"client_certificate_header"`
 	Audience                string `json:"audience"`
 
-	NamespaceID struct{} `json:"namespace_id,omitzero"` // hides the stored key, which no write takes
+	// These fields hide stored keys that no write takes.
+	NamespaceID struct{} `json:"namespace_id,omitzero"`
+	Uncharged   struct{} `json:"uncharged,omitzero"`
 }
 
 // Routes returns the routes that configure gateways.
@@ -62,8 +64,8 @@ func readGateway(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	data := &gatewayData{
-		g, g.AllowPreflight, g.AllowEncodedSlash, wire.OrEmpty(g.ExtraMethods), g.ClientCertificateHeader, g.Audience,
-		struct{}{},
+		gateway: g, AllowPreflight: g.AllowPreflight, AllowEncodedSlash: g.AllowEncodedSlash,
+		ExtraMethods: wire.OrEmpty(g.ExtraMethods), ClientCertificateHeader: g.ClientCertificateHeader, Audience: g.Audience,
 	}
 	return wire.System(data), nil
 }
@@ -81,6 +83,10 @@ func writeGateway(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	g.update(rq.Fields)
+	if rq.Fields.Has("charge") {
+		g.Uncharged = !wantsCharge(rq.Input.Data["charge"], rq.Fields)
+	}
+	g.Charge = !g.Uncharged
 	if err := cmp.Or(refuseUnknownFields(rq), CheckName(name), g.validate()); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
@@ -132,7 +138,6 @@ func (g *gateway) update(fields engine.Values) {
 	engine.Set(fields, "preset", &g.Preset)
 	engine.Set(fields, "path_prefix", &g.PathPrefix)
 	engine.Set(fields, "audience", &g.Audience)
-	engine.Set(fields, "charge", &g.Charge)
 	engine.Set(fields, "trusted_addresses", &g.TrustedAddresses)
 	engine.Set(fields, "token_from", &g.TokenFrom)
 	engine.Set(fields, "response_headers", &g.ResponseHeaders)

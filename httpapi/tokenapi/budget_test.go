@@ -204,18 +204,18 @@ func TestChecksPayFromTheBudget(t *testing.T) {
 	cost := func(n int) string { return fmt.Sprint(apitest.ReadOrder, "&cost=", n) }
 	for range 2 {
 		s.ThroughGateway(id, "GET", "/orders/7", "X-Request-Id", "a").Want(200)
-		s.Get(id, cost(4)+"&charge=true&request_id=b").Want(200)
+		s.Get(id, cost(4)+"&request_id=b").Want(200)
 	}
 	s.ThroughGateway(id, "GET", "/admin/x").Want(403)
 	s.Get(id, cost(0)).Want(200)
 	s.Get(id, cost(-1)).Refused(400, "cost: want a number")
 	s.Get(id, cost(11)).Refused(429, "has only 10 requests").HasHeader("Retry-After")
-	s.Get(id, cost(6)+"&charge=true").Refused(429, "has 5 of 10 requests left").HasHeader("Retry-After", "3600")
+	s.Get(id, cost(6)).Refused(429, "has 5 of 10 requests left").HasHeader("Retry-After", "3600")
 	s.Post(id, apitest.AuthorizePath, obj{"path": "app/shop/a", "capability": "read", "cost": 5, "request_id": "c"}).
 		Want(200).Is("data.token.budget.requests_left", 0)
 	s.ThroughGateway(id, "GET", "/orders/7", "X-Request-Id", "a").Want(200)
 	s.ThroughGateway(id, "GET", "/orders/7", "X-Request-Id", "d").Refused(429, exhausted).HasHeader("Retry-After", "3600")
-	s.WantUses(id, 4)
+	s.WantUses(id, 1)
 }
 
 func TestLastUseWithABudgetCanBeRepeated(t *testing.T) {
@@ -242,7 +242,7 @@ func TestIntrospectionOfAnEmptyBudget(t *testing.T) {
 	s := apitest.NewLockServer(t)
 	id := budgetedToken(s, obj{"budget_requests": 1})
 	s.OAuth("introspect", "token="+id, "Authorization", "Bearer "+rootID).Is("active", true)
-	s.Get(id, selfPath).Want(200)
+	s.Get(id, selfPath).Want(429)
 	s.OAuth("introspect", "token="+id, "Authorization", "Bearer "+rootID).Is("active", false)
 }
 

@@ -15,9 +15,6 @@ func TestDiagnoseAdviceFinishesAnUpgrade(t *testing.T) {
 	t.Parallel()
 	e2etest.NeedPrograms(t, "openssl")
 	o := newOperator(start(t, 1))
-	o.run(`grove customer setup shop -plan=free=100; grove write sys/grove/gateways/shop charge=false`)
-	o.mend("The customer gateway shop ignores use limits", "")
-
 	o.run(`echo 'path "auth/token/lookup-self" { capabilities = ["read"] }' | grove policy write default -`)
 	o.mend("The policy default has no rule for sys/grove/own/*", "")
 	o.mend("The policy default has no rule for sys/grove/why", "")

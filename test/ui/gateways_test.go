@@ -15,15 +15,18 @@ func TestGatewayIsCreatedAndEdited(t *testing.T) {
 	b.follow("#save")
 	b.waitText("set preset")
 	b.fill("#preset", "nginx")
-	b.click("#charge")
 	b.follow("#save")
 	b.waitText("/v1/sys/grove/authorize/shop")
 	b.audit("gateway")
+	if got := s.api("GET", "sys/grove/gateways/shop", nil).Body["data"].(obj)["charge"]; got != true {
+		t.Errorf("a new gateway: got charge=%v, want true", got)
+	}
 	b.fill("#preset", "caddy")
+	b.click("#charge")
 	b.follow("#save")
 	data := s.api("GET", "sys/grove/gateways/shop", nil).Body["data"].(obj)
-	if data["charge"] != true || data["uri_header"] != "X-Forwarded-Uri" || data["path_prefix"] != "app/shop" {
-		t.Errorf("got %v, want a gateway at app/shop that charges and has the headers of caddy", data)
+	if data["charge"] != false || data["uri_header"] != "X-Forwarded-Uri" || data["path_prefix"] != "app/shop" {
+		t.Errorf("got %v, want a gateway at app/shop that charges no use and has the headers of caddy", data)
 	}
 
 	u := s.signIn(s.Root)

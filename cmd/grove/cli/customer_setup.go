@@ -60,20 +60,7 @@ func (f *customerSetupFlags) run(s *session, args []string) error {
 	if err := s.runSetup(append(steps, f.roleStep(name), gateway)); err != nil {
 		return err
 	}
-	if err := s.noteUnchargedUses(gateway.path); err != nil {
-		return err
-	}
 	return s.printLine("Success! Issue keys with: grove customer issue -role=%s CUSTOMER", name)
-}
-
-// noteUnchargedUses tells of an existing gateway that admits a use-limited key without end.
-func (s *session) noteUnchargedUses(gatewayPath string) error {
-	stored, err := s.readIfExists(gatewayPath)
-	if err != nil || stored["charge"] != false {
-		return err
-	}
-	return s.printLine("The gateway ignores the use limits of keys. To count uses, run: grove write %s charge=true",
-		gatewayPath)
 }
 
 // keyPolicyStep refuses a name that something lists already, which would get the application without a plan.
@@ -127,9 +114,9 @@ func (f *customerSetupFlags) gatewayStep(name string) (setupStep, error) {
 		"trusted_addresses": trusted,
 	}
 	path := "sys/grove/gateways/" + name
-	// A gateway of release 0.6.0 lacks charge, and a repeat must still succeed.
+	// A repeat accepts charge=false, which an operator has chosen.
 	fits := hasOnlyValues(maps.Clone(body), "allow_preflight", "allow_encoded_slash", "extra_methods")
-	body["charge"] = true
+	body["charge"] = true // not the default before release 0.10.0
 	return setupStep{
 		title: "the gateway " + name, path: path, body: body, fits: fits,
 		remedy: "choose another name, or change it with grove write " + path,

@@ -98,5 +98,6 @@ func TestCustomerSetupCountsUses(t *testing.T) {
 	runScript(t, s, "customer", "setup shop -plan=free=5 → Success")
 	s.Get(apitest.RootID, "sys/grove/gateways/shop").Is("data.charge", true)
 	s.Post(apitest.RootID, "sys/grove/gateways/shop", apitest.Obj{"charge": false}).Want(204)
-	runScript(t, s, "customer", "setup shop -plan=free=5 → grove write sys/grove/gateways/shop charge=true")
+	runScript(t, s, "customer", "setup shop -plan=free=5 → Success")
+	s.Get(apitest.RootID, "sys/grove/gateways/shop").Is("data.charge", false)
 }

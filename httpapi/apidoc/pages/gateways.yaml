@@ -18,14 +18,15 @@ routes:
     summary: Checks one capability of the calling token, and answers with the status.
     description: Unknown parameters are refused.
     access: token
-    permission: The request consumes a use only with `charge`.
+    permission: Only an allowed request consumes a use.
     parameters:
       path: (required) The path to ask about, such as `app/shop/orders/7`.
       capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and
         `sudo`.
-      charge: Consumes one use of a use-limited token if the request is allowed.
+      charge: (default true) Consumes one use of a use-limited token if the request is allowed. Send false
+        for a question that admits nobody, such as which buttons to show.
       cost: (default 1) The units that an allowed request takes from the [budget](../budgets.md) of the
-        token, also without `charge`. With 0, the check is free and ignores the budget. For the key of a
+        token, also with `charge=false`. With 0, the check is free and ignores the budget. For the key of a
         [customer](../customers.md), it is at most the `max_cost` of the plan.
       request_id: An ID of the service's own request, of up to 255 bytes. A repetition within 30
         seconds consumes no further use.
@@ -52,9 +53,10 @@ routes:
   - route: POST sys/grove/authorize
     like: GET sys/grove/authorize
     summary: Checks up to 1,000 capabilities of the calling token, and describes the token.
-    description: A denial is no error here, so **check `allowed`** and not only the status.
+    description: A denial is no error here, so **check `allowed`** and not only the status. A request
+      with a denied question costs the token nothing, so do not admit a client on a part of `results`.
     access: token
-    permission: The request consumes a use only with `charge`.
+    permission: Only an allowed request consumes a use.
     parameters:
       questions: (direct; type objects) From 1 to 1,000 objects with a `path` and a `capability`,
         instead of these two parameters.
@@ -92,7 +94,8 @@ routes:
       response_headers: (default display_name,accessor) The properties of the token that the proxy
         gets in `X-Grove-*` headers, percent-encoded. Each is `display_name`, `accessor`, `policies`,
         `entity_id`, `owner`, `groups` or `meta.KEY`.
-      charge: Makes each allowed request consume one use of a use-limited token.
+      charge: (default true) Makes each allowed request consume one use of a use-limited token. Set it to
+        false if the application checks the token with Grove again.
       request_id_header: The header with the proxy's ID of the request. A repetition within 30
         seconds consumes no further use.
       client_address_header: The header with the address of the client. Tokens that are bound to

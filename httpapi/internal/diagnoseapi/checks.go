@@ -46,7 +46,6 @@ var checks = []check{
 	{name: "policies", state: checkPolicies, primaryOnly: true},
 	{name: "default-policy", state: checkDefaultPolicy, primaryOnly: true},
 	{name: "emergency-rights", state: checkEmergencyRights, primaryOnly: true},
-	{name: "gateways", state: checkGateways, primaryOnly: true},
 	{name: "unbound-tokens", state: checkUnboundTokens, obstacle: func(f *facts) error { return f.unboundErr }, primaryOnly: true},
 	{name: "login-roles", state: checkLoginRoles, obstacle: func(f *facts) error { return f.loginRoleErr }, primaryOnly: true},
 	{name: "filters", state: checkFilters, primaryOnly: true},

@@ -68,11 +68,11 @@ type facts struct {
 	comparison    fsm.CheckReport // the leader's last one
 	comparisonErr error
 
-	unchargedGateways, earlierFilters []string
-	missingSecrets                    []string // the policies with a deny that misses a KV mount
-	withoutOrigin                     fsm.CredentialCounts
-	unbound                           []string // token roles
-	originErr, unboundErr             error
+	earlierFilters        []string
+	missingSecrets        []string // the policies with a deny that misses a KV mount
+	withoutOrigin         fsm.CredentialCounts
+	unbound               []string // token roles
+	originErr, unboundErr error
 
 	directCallbackRoles []string
 	loginRoleErr        error
@@ -174,7 +174,7 @@ func (o *originCount) get(n request.Cluster) (fsm.CredentialCounts, error) {
 }
 
 func (f *facts) readSettings(v fsm.ClusterView) {
-	f.incidents, f.unchargedGateways, f.earlierFilters = v.Incidents(), unchargedGateways(v.Root()), earlierFilters(v, f)
+	f.incidents, f.earlierFilters = v.Incidents(), earlierFilters(v, f)
 	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = v.Audit().Devices, v.SnapshotKeys(), v.Memory(), v.Metrics()
 	f.lastBackup, f.schedules = v.Maintenance().LastBackup(), v.Maintenance().Schedules()
 	f.archive, f.cleanedUp = v.Maintenance().Archive(), v.Membership().CleanedUp()

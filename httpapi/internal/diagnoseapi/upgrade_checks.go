@@ -1,7 +1,6 @@
 package diagnoseapi
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -17,38 +16,6 @@ import (
 
 // An upgrade neither grants nor refuses anything by itself, and leaves such steps to the operator. The checks of
 // this file find the steps that are still open.
-
-// unchargedGateways returns the gateways of `grove customer setup` that ignore use limits, as they did in 0.6.0.
-// Other gateways lack charge by the operator's choice.
-func unchargedGateways(v fsm.ScopeView) (names []string) {
-	const prefix = "gateway/"
-	for _, name := range v.Settings().Names(prefix) {
-		var g struct {
-			PathPrefix string   `json:"path_prefix"`
-			Headers    []string `json:"response_headers"`
-			Charge     bool     `json:"charge"`
-		}
-		stored, _ := v.Settings().Get(prefix + name)
-		if json.Unmarshal(stored, &g) == nil && !g.Charge && g.PathPrefix == "app/"+name &&
-			slices.Contains(g.Headers, "meta.customer") {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-func checkGateways(f *facts) (found []diagnosis.Finding) {
-	for _, name := range f.unchargedGateways {
-		found = append(found, diagnosis.Finding{
-			Severity:    diagnosis.Warning,
-			Problem:     fmt.Sprintf("The customer gateway %s ignores use limits.", name),
-			Consequence: "A key with a number of uses passes it without end.",
-			Advice:      "Let the gateway count uses.",
-			Commands:    []string{"grove write " + diagnosis.ShellWord("sys/grove/gateways/"+name) + " charge=true"},
-		})
-	}
-	return found
-}
 
 // rolesWithUnboundTokens returns the roles with live tokens from before their token_bind_certificate.
 func rolesWithUnboundTokens(state fsm.FrozenScope, now token.Instant) (found []string, err error) {

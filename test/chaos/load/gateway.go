@@ -52,7 +52,7 @@ func (c *client) check(s *poolToken, id uint64, node int) response {
 	}}
 	if id%2 == 1 {
 		a = request{method: "POST", path: "sys/grove/authorize", token: s.id, body: map[string]any{
-			"path": "app/chaos/orders", "capability": "read", "charge": true, "request_id": fmt.Sprint(id),
+			"path": "app/chaos/orders", "capability": "read", "request_id": fmt.Sprint(id),
 		}}
 	}
 	a.charged = s.uses > 0

@@ -132,7 +132,7 @@ func (l *Load) setup() []request {
 		{method: "PUT", path: "sys/policies/acl/chaos", body: map[string]any{"policy": policyText}},
 		{
 			method: "PUT", path: "sys/grove/gateways/chaos",
-			body: map[string]any{"preset": "nginx", "charge": true, "request_id_header": requestIDHeader},
+			body: map[string]any{"preset": "nginx", "request_id_header": requestIDHeader},
 		},
 		{
 			method: "POST", path: "sys/mounts/" + secretMount, key: l.keyPrefix + "mount",

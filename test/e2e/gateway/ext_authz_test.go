@@ -54,7 +54,7 @@ func startExtAuthz(t *testing.T) (c *cluster, envoys []envoyClient) {
 	}
 	c.Restart(c.Nodes...)
 	c.Initialize()
-	c.AwaitStatus(204, c.Nodes[0], "POST", "sys/grove/gateways/shop", c.Root, map[string]any{"preset": "envoy", "charge": true, "trusted_addresses": "127.0.0.1"})
+	c.AwaitStatus(204, c.Nodes[0], "POST", "sys/grove/gateways/shop", c.Root, map[string]any{"preset": "envoy", "trusted_addresses": "127.0.0.1"})
 	c.AwaitStatus(204, c.Nodes[0], "POST", "sys/policies/acl/shop", c.Root, map[string]any{"policy": `path "app/shop/orders/*" { capabilities = ["read"] }`})
 	return c, envoys
 }
