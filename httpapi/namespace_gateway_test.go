@@ -49,11 +49,15 @@ func TestChecksInANamespace(t *testing.T) {
 	}
 	once := red.holder("app", everything, obj{"num_uses": 1}).token
 	for i, status := range []int{200, 200, 401} {
-		want("a limited token", ask(once, obj{"namespace": "red", "charge": true, "request_id": []string{"a", "a", "b"}[i]}), status)
+		want("a limited token", ask(once, obj{"namespace": "red", "request_id": []string{"a", "a", "b"}[i]}), status)
 	}
 	token := red.admin().token
 	root.set("sys/grove/gateways/shop", obj{"preset": "nginx", "namespace": "red"})
 	root.post("sys/grove/gateways/shop", obj{"namespace": "rde"}).Refused(400, "path of a namespace")
+	once = red.set("auth/token/create", obj{"policies": "default", "num_uses": 1}).Text("auth.client_token")
+	for _, active := range []bool{true, false} {
+		root.post("sys/grove/oauth2/introspect", obj{"token": once, "namespace": "red"}).Is("active", active)
+	}
 	root.post("sys/grove/oauth2/introspect", obj{"token": token, "namespace": "rde"}).Want(400)
 	want("an unknown namespace", ask(token, obj{"namespace": "rde"}), 404)
 	want("a service that names only the gateway", ask(token, obj{"gateway": "shop"}), 403)

@@ -85,7 +85,7 @@ func withinLogin(rq *request.Context, login *token.Record, ttl time.Duration) ti
 }
 
 // admitSignIn returns the token id if it is the access token of a sign-in at that provider, and passes
-// all gates. Otherwise it returns nil. Like an introspection, it spends nothing, but needs a unit in the
+// all gates. Otherwise it returns nil. It spends nothing, but needs a unit in the
 // budgets of the login. The addresses of the login are those of the browser, which authorize has checked.
 // The application calls from its own, and learns only the claims of its ID token.
 func admitSignIn(rq *request.Context, id token.ID, provider string) (*token.Record, error) {

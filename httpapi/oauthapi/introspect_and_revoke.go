@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -21,13 +23,14 @@ func (a *api) oauthRoutes() []request.Route {
 	fields := engine.Fields{"token": engine.Text, "token_type_hint": engine.Text}
 	introspection := request.Query(fields.With(bindingFields).With(engine.Fields{
 		"client_address": engine.Text, "scope": engine.Text, "audience": engine.Text, "namespace": engine.Text,
+		"charge": engine.Boolean,
 	}), linearizable(a.introspect)).AlsoLocally()
 	return []request.Route{
 		{
 			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient, WaivesGrant: servesAResource,
-			QueryFields: []string{"audience", "namespace"},
+			QueryFields: []string{"audience", "namespace", "charge"},
 			SingleFields: singleFields("token", "token_type_hint", "scope", "audience", "client_address",
-				"client_certificate", "verifies_cnf", "namespace"),
+				"client_certificate", "verifies_cnf", "namespace", "charge"),
 			Ops: request.Ops{acl.Update: introspection},
 		},
 		{
@@ -64,6 +67,7 @@ func looksLikeJWT(text string) bool {
 
 // introspect implements RFC 7662. It does not tell why a token is inactive. A token that lacks a
 // scope of the field "scope" is inactive, because some gateways leave that check to the server.
+// An active token pays as for a request. A JWT does not, because its token has paid for it.
 func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	address := rq.Fields.Text("client_address")
 	client, err := netip.ParseAddr(address)
@@ -82,6 +86,10 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	charge, err := wantsCharge(rq)
+	if err != nil {
+		return nil, err
+	}
 	t, claims, err := server.inspect(rq, home, address)
 	if err != nil {
 		return nil, err
@@ -97,6 +105,11 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if !active && rq.State.Local {
 		return nil, apierror.ErrStale
 	}
+	if active && charge && t != nil {
+		if active, err = chargeToken(rq, home, t, claims); err != nil {
+			return nil, err
+		}
+	}
 	if t != nil {
 		rq.Usage().Count(&t.Record, active, rq.Usage().ReportedOrigin(client))
 	}
@@ -106,6 +119,46 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	claims["active"] = true
 	server.confirm(claims)
 	return &wire.Response{PlainBody: claims}, nil
+}
+
+// wantsCharge returns the parameter "charge", which is true unless the request says false. The query
+// counts too, because many gateways can configure only the URL.
+func wantsCharge(rq *request.Context) (bool, error) {
+	var sent []bool
+	if rq.Fields.Has("charge") {
+		sent = append(sent, rq.Fields.Boolean("charge"))
+	}
+	for _, text := range valuesOf(rq.Input.HTTP.URL.Query(), "charge") {
+		charge, err := strconv.ParseBool(text)
+		if err != nil {
+			return false, apierror.BadRequest("charge must be true or false")
+		}
+		sent = append(sent, charge)
+	}
+	waived := slices.Contains(sent, false)
+	if waived && slices.Contains(sent, true) {
+		return false, apierror.BadRequest("the request has different values of charge: send one")
+	}
+	return !waived, nil
+}
+
+// chargeToken takes a use and a unit of the budgets from an active token of the namespace home, and
+// updates its claims. It reports false if the token can no longer pay.
+func chargeToken(
+	rq *request.Context, home *namespace.Namespace, t *request.InspectedToken, claims map[string]any,
+) (paid bool, err error) {
+	hasPaidAsCaller := t.Record.Hash == rq.Caller.Hash
+	switch {
+	case !t.IsMetered(), hasPaidAsCaller:
+		return true, nil
+	case rq.State.Local:
+		return false, apierror.ErrStale
+	}
+	rq.Inside(home, func() { paid, err = rq.Meter().ChargeInspected(t, token.ID(rq.Fields.Text("token"))) })
+	if t.Record.UseLimited() {
+		claims["num_uses"] = t.Record.UsesLeft
+	}
+	return paid, err
 }
 
 // acceptedNamespace returns the only namespace whose tokens can be active. The query counts too, because many

@@ -11,12 +11,41 @@ import (
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
+func TestIntrospectionChargesOnlyAnActiveToken(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t).AddOAuthClient(nil)
+	id := s.Token(obj{"policies": arr{"default"}, "num_uses": 3})
+	s.OAuth("introspect", "scope=billing&token="+id).Is("active", false)
+	s.OAuth("introspect?charge=false", "token="+id).Is("active", true)
+	s.OAuth("introspect?charge=false", "charge=true&token="+id).Want(400)
+	s.OAuth("introspect?charge=never", "token="+id).Want(400)
+	s.WantUses(id, 3)
+	for left := 2; left >= 0; left-- {
+		s.OAuth("introspect", "charge=&token="+id).Is("active", true).Is("num_uses", left)
+	}
+	s.OAuth("introspect", "token="+id).Is("active", false)
+
+	unlimited := s.Token(obj{"policies": arr{"default"}})
+	index := s.Store.Index
+	s.OAuth("introspect", "token="+unlimited).Is("active", true)
+	if s.Store.Index != index {
+		t.Errorf("a token without limits: got %d log entries, want none", s.Store.Index-index)
+	}
+
+	service, client := s.Token(obj{"num_uses": 5}), s.Token(obj{"num_uses": 5})
+	for _, asked := range []string{client, service} {
+		s.Post(service, "sys/grove/oauth2/introspect", obj{"token": asked}).Is("active", true)
+	}
+	s.WantUses(client, 4)
+	s.WantUses(service, 3) // it pays once for a question about itself
+}
+
 func TestOAuthIntrospection(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t).AddOAuthClient(nil)
 	made := s.Post(rootID, "auth/token/create", obj{"policies": arr{"no admin", "a:b"}, "ttl": "1h", "num_uses": 2, "meta": obj{"k": "v"}}).Want(200)
 	id, index := made.Text("auth.client_token"), s.Store.Index
-	s.OAuth("introspect", "token="+id).Want(200).Is("active", true).Is("sub", made.Text("auth.accessor")).
+	s.OAuth("introspect", "charge=false&token="+id).Want(200).Is("active", true).Is("sub", made.Text("auth.accessor")).
 		Is("scope", "a:b default no%20admin").Is("exp", s.Clock.Unix()+3600).Is("num_uses", 2).Is("meta.k", "v")
 	if s.Store.Index != index {
 		t.Errorf("an introspection wrote %d log entries, want none", s.Store.Index-index)

@@ -88,7 +88,7 @@ func bearerClient(rq *request.Context) string {
 }
 
 // admit passes the gates for an introspected token. The certificate of the connection never counts,
-// because it is the service's. Introspection spends nothing, but needs a unit in the token's budgets.
+// because it is the service's. It spends nothing, but needs a unit in the token's budgets.
 func (s *resourceServer) admit(rq *request.Context, a request.Admission) request.Gate {
 	if rq.State.Local && a.Token != nil && a.Token.Budget != 0 {
 		return request.BudgetGate // only the current state shows what is left, so the request starts over

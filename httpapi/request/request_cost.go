@@ -108,6 +108,43 @@ func (mt Meter) UpdateCaller(r *fsm.Result) {
 	}
 }
 
+// IsMetered reports whether a request costs t a use or a unit of a budget.
+func (t *InspectedToken) IsMetered() bool {
+	return t.Record.UseLimited() || t.Status.Budgets.LimitsRequests()
+}
+
+// ChargeInspected takes a use and a unit of the budgets from t, an admitted token other than the
+// caller, whose value is id. It reports false if other requests have ended t or emptied one of its
+// budgets meanwhile. The charge does not decide the request, and the caller pays for itself.
+func (mt Meter) ChargeInspected(t *InspectedToken, id token.ID) (paid bool, err error) {
+	rq := mt.rq
+	use := &fsm.UseToken{Caller: fsm.Caller{Epoch: rq.State.Epoch}}
+	p := proposal{rq: rq, command: use}
+	if t.Record.Type == token.Batch {
+		batch, err := rq.Node.openBatch(id)
+		if batch == nil {
+			return false, err
+		}
+		if p.command, err = fsm.NewByBatch(batch, use); err != nil {
+			return false, err
+		}
+	} else {
+		use.Caller.Token = t.Record.Hash
+	}
+	r, err := p.replicate()
+	switch {
+	case err != nil:
+		return false, err
+	case r.Stale:
+		return false, apierror.ErrStale
+	case r.Code == fsm.Forbidden, r.Code == fsm.TooMany:
+		return false, nil
+	case r.Caller != nil:
+		t.Record.UsesLeft = r.Caller.UsesLeft
+	}
+	return r.Err() == nil, r.Err()
+}
+
 // budgetGainsRoom reports whether r is a refusal for lack of room in a budget, and the room has
 // become free since. Dead tokens count until they are audited and reclaimed, so it waits for their
 // reclamation. A client that has just revoked a token can thus create the next one, or delete the

@@ -72,7 +72,7 @@ routes:
 
   - route: POST sys/grove/oauth2/introspect
     summary: Tells whether a token or an identity token is valid, and describes it (RFC 7662).
-    description: It works for the tokens of all clients, and consumes none of their uses. It does
+    description: It works for the tokens of all clients. It does
       not tell why a token is inactive. The AppRole of a [resource](consent.md) needs no policy, but
       without one it finds only the consents to its resources active.
     access: client
@@ -86,6 +86,8 @@ routes:
         inactive unless that includes the name, and so is an identity token for another name. It may be in the query.
       namespace: The path of the only [namespace](../namespaces.md#gateways-and-introspection) whose tokens
         can be active; by default the root namespace. It may be in the query.
+      charge: (default true) Takes a use and a unit of the budgets from an active token that has such
+        limits. An identity token pays nothing. It may be in the query.
       client_address: The IP address of the token's bearer. A token that is bound to networks is
         inactive without it.
       client_id: (direct; type string) The role ID of the client, unless it uses Basic
@@ -106,7 +108,7 @@ routes:
       token_type: (string; optional) It is `Bearer`.
       iat: (integer; optional) The time of the creation, in seconds since 1970.
       exp: (integer; optional) The time at which the token or one of its ancestors expires.
-      num_uses: (integer; optional) The remaining uses of a use-limited token.
+      num_uses: (integer; optional) The uses that a use-limited token has left after this request.
       limits: (token_limits; optional) Its limits. With inline rules, it has no scope and no groups.
       cnf: (any; optional) For a bound token, an object with `x5t#S256`. That is the thumbprint of
         `client_certificate`, or else of the certificate with which the token was obtained.
