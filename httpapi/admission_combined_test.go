@@ -14,7 +14,7 @@ import (
 func TestAdmissionOfCombinedRequests(t *testing.T) {
 	t.Parallel()
 	check := &routeRequest{
-		line: "POST sys/grove/authorize", body: `{"path": "app/shop/orders/7", "capability": "read", "charge": true}`,
+		line: "POST sys/grove/authorize", body: `{"path": "app/shop/orders/7", "capability": "read"}`,
 	}
 	forEachState(t, parseMatrix(routeMatrix), func(t *testing.T, s *matrixServer, _ string) {
 		alone, compared := s.Handler, 0

@@ -63,48 +63,49 @@ customer over rate   | rate     | 429 - - t  | 429 - - t  | 429 - - t | 429 - - 
 customer exhausted   | budget   | 429 - H t  | 429 - H t  | 429 - H t | 429 - H - | =        | =
 `
 
-// entranceMatrix holds for the entrances that are not one route each; see otherEntrances. The last
-// four columns ask about the token, so that their rates and records are those of another caller.
+// entranceMatrix holds for the entrances that are not one route each; see otherEntrances. No
+// request and no gateway has the field "charge". The last six columns ask about the token, so that their
+// rates and records are those of another caller. "rights" and "by accessor" are sys/capabilities.
 const entranceMatrix = `
-state                | check     | gateway   | envoy     | large body | repeat     | page      | introspect | signed    | explain   | why
-valid                | ok UB H t | ok B H t  | ok B H t  | ok UB H t  | ok - - t   | ok - - -  | ok - - -   | ok - - -  | ok - - -  | ok - - -
-previous key         | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
-batch                | ok B H t  | =         | =         | ok B H t   | 400 - - n  | =         | =          | .         | =         | .
-missing              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | 400 - - -  | .         | .         | .
-unknown              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | .         | 400 - - - | .
-ticket               | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | .         | 400 - - - | 404 - - -
-expired              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -
-revoked              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -
-parent revoked       | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -
-batch, dead parent   | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 400 - - n  | 403 - - - | no - - -   | .         | 400 - - - | .
-used up              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | =          | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -
-replaced key         | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | =         | 400 - - - | =
-wrong address        | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | =         | =         | =
-bound                | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
-bound, other key     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | =         | =
-batch, bound, no key | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | =         | .
-audience             | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
-other audience       | 401 - A t | 401 - A t | 401 - A t | =          | =          | =         | no - - -   | no - - -  | =         | =
-audience not named   | 401 - A t | 401 - A t | 401 - A t | =          | =          | =         | no - - -   | no - - -  | =         | =
-sign-in              | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | .         | no - - -  | 404 - - -
-consent              | ok - H t  | ok - H t  | ok - H t  | 403 - A t  | 403 - A t  | 403 - - - | =          | .         | no - - -  | 404 - - -
-consent, elsewhere   | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | .         | no - - -  | 404 - - -
-consent, withdrawn   | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | .         | no - - -  | 404 - - -
-entity disabled      | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
-entity deleted       | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
-locked               | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
-locked by holder     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
-contained            | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
-batch, locked parent | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | no - - -  | .
-batch, contained     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | no - - -  | .
-in doubt             | 503 - A t | 503 - A t | 503 - A t | 503 - A t  | 503 - A t  | 503 - - - | 503 - - -  | 503 - - - | no - - -  | no - - -
-policy withdrawn     | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | =          | =         | =          | =         | no - - -  | no - - -
-narrowed             | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | .          | =         | =          | .         | no - - -  | no - - -
-over rate            | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =          | =         | =          | =         | no - - -  | no - - -
-empty budget         | 429 - H t | 429 - H t | 429 - H t | 429 - H t  | =          | =         | no - - -   | no - - -  | no - - -  | no - - -
-key of a customer    | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
-customer over rate   | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =          | =         | =          | =         | no - - -  | no - - -
-customer exhausted   | 429 - H t | 429 - H t | 429 - H t | 429 - H t  | =          | =         | no - - -   | no - - -  | no - - -  | no - - -
+state                | check     | gateway   | envoy     | large body | repeat    | page      | introspect | signed    | explain   | why       | rights    | by accessor
+valid                | ok UB H t | ok UB H t | ok UB H t | ok UB H t  | ok - - t  | ok - - -  | ok UB - -  | ok - - -  | ok - - -  | ok - - -  | ok - - -  | ok - - -
+previous key         | =         | =         | =         | =          | =         | =         | =          | =         | =         | =         | =         | =
+batch                | ok B H t  | ok B H t  | ok B H t  | ok B H t   | 400 - - n | =         | ok B - -   | .         | =         | .         | =         | .
+missing              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n | 403 - - - | 400 - - -  | .         | .         | .         | 400 - - - | .
+unknown              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n | 403 - - - | no - - -   | .         | 400 - - - | .         | 400 - - - | .
+ticket               | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n | 403 - - - | no - - -   | .         | 400 - - - | 404 - - - | 400 - - - | no - - -
+expired              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - - | 400 - - - | 400 - - -
+revoked              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - - | 400 - - - | 400 - - -
+parent revoked       | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - - | 400 - - - | 400 - - -
+batch, dead parent   | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 400 - - n | 403 - - - | no - - -   | .         | 400 - - - | .         | 400 - - - | .
+used up              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | =         | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - - | 400 - - - | 400 - - -
+replaced key         | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n | 403 - - - | no - - -   | =         | 400 - - - | =         | 400 - - - | =
+wrong address        | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | =         | =         | =         | =         | =
+bound                | =         | =         | =         | =          | =         | =         | =          | =         | =         | =         | =         | =
+bound, other key     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | no - - -  | =         | =         | =         | =
+batch, bound, no key | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n | 403 - - - | no - - -   | .         | =         | .         | =         | .
+audience             | =         | =         | =         | =          | =         | =         | =          | =         | =         | =         | =         | =
+other audience       | 401 - A t | 401 - A t | 401 - A t | =          | =         | =         | no - - -   | no - - -  | =         | =         | =         | =
+audience not named   | 401 - A t | 401 - A t | 401 - A t | =          | =         | =         | no - - -   | no - - -  | =         | =         | =         | =
+sign-in              | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | .         | no - - -  | 404 - - - | no - - -  | no - - -
+consent              | ok - H t  | ok - H t  | ok - H t  | 403 - A t  | 403 - A t | 403 - - - | ok - - -   | .         | no - - -  | 404 - - - | no - - -  | no - - -
+consent, elsewhere   | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | .         | no - - -  | 404 - - - | no - - -  | no - - -
+consent, withdrawn   | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | .         | no - - -  | 404 - - - | no - - -  | no - - -
+entity disabled      | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -  | no - - -  | no - - -
+entity deleted       | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -  | no - - -  | no - - -
+locked               | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -  | no - - -  | no - - -
+locked by holder     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -  | no - - -  | no - - -
+contained            | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -  | no - - -  | no - - -
+batch, locked parent | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n | 403 - - - | no - - -   | .         | no - - -  | .         | no - - -  | .
+batch, contained     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n | 403 - - - | no - - -   | .         | no - - -  | .         | no - - -  | .
+in doubt             | 503 - A t | 503 - A t | 503 - A t | 503 - A t  | 503 - A t | 503 - - - | 503 - - -  | 503 - - - | no - - -  | no - - -  | 503 - - - | 503 - - -
+policy withdrawn     | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | =         | =         | =          | =         | no - - -  | no - - -  | no - - -  | no - - -
+narrowed             | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | .         | =         | =          | .         | no - - -  | no - - -  | no - - -  | no - - -
+over rate            | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =         | =         | =          | =         | no - - -  | no - - -  | =         | =
+empty budget         | 429 - H t | 429 - H t | 429 - H t | 429 - H t  | =         | =         | no - - -   | no - - -  | no - - -  | no - - -  | no - - -  | no - - -
+key of a customer    | =         | =         | =         | =          | =         | =         | =          | =         | =         | =         | =         | =
+customer over rate   | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =         | =         | =          | =         | no - - -  | no - - -  | =         | =
+customer exhausted   | 429 - H t | 429 - H t | 429 - H t | 429 - H t  | =         | =         | no - - -   | no - - -  | no - - -  | no - - -  | no - - -  | no - - -
 `
 
 // The exceptions of the column "caller", as the beginnings of requests.

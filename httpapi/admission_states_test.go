@@ -286,7 +286,7 @@ func (s *matrixServer) setRate(rate int) {
 
 // exhaustRate leaves room for the questions that root asks about the token.
 func (s *matrixServer) exhaustRate() {
-	s.setRate(5)
+	s.setRate(7)
 	for s.Get(s.token, "sys/grove/usage").Status != http.StatusTooManyRequests {
 	}
 }
@@ -462,7 +462,7 @@ func describeRecords(r []auditRecord, o observation) string {
 // otherEntrances sends the request of each column of entranceMatrix.
 var otherEntrances = map[string]func(s *matrixServer) observation{
 	"check": func(s *matrixServer) observation {
-		path := apitest.ChargeOrder + "1&audience=" + s.audience
+		path := apitest.ReadOrder + "&request_id=1&audience=" + s.audience
 		if s.TLS != nil {
 			path += "&gateway=nginx&client_address=" + s.host() + "&client_certificate=" + url.QueryEscape(s.certificate())
 		}
@@ -505,6 +505,12 @@ var otherEntrances = map[string]func(s *matrixServer) observation{
 	"why": func(s *matrixServer) observation { // root is an ancestor of the token
 		return s.ask("sys/grove/why", obj{"accessor": s.accessor, "path": "sys/mounts", "capability": "read"}, "data.allowed")
 	},
+	"rights": func(s *matrixServer) observation {
+		return s.askCapabilities("sys/capabilities", obj{"token": s.token, "path": "sys/mounts"})
+	},
+	"by accessor": func(s *matrixServer) observation {
+		return s.askCapabilities("sys/capabilities-accessor", obj{"accessor": s.accessor, "path": "sys/mounts"})
+	},
 }
 
 func (s *matrixServer) host() string { return s.Remote[:strings.IndexByte(s.Remote, ':')] }
@@ -543,6 +549,15 @@ func (s *matrixServer) ask(path string, body obj, verdict string) observation {
 		o.status = "no"
 	}
 	o.rate, o.audit = "-", "-"
+	return o
+}
+
+// askCapabilities is ask for a route whose verdict is a list of capabilities.
+func (s *matrixServer) askCapabilities(path string, body obj) observation {
+	o := s.ask(path, body, "data.capabilities")
+	if list, _ := o.response.At("data.capabilities").([]any); slices.Contains(list, "deny") {
+		o.status = "no"
+	}
 	return o
 }
 

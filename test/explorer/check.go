@@ -38,7 +38,11 @@ var rightsQuestions = func() (questions []object) {
 	return questions
 }()
 
-var plainRightsQuery = post("sys/grove/authorize", object{"questions": rightsQuestions, "cost": 0})
+var plainRightsQuery = post("sys/grove/authorize", freeRightsQuestions())
+
+func freeRightsQuestions() object {
+	return object{"questions": rightsQuestions, "cost": 0, "charge": false}
+}
 
 // rightsQuery returns the question of a service for which t is meant.
 func (w *world) rightsQuery(t *token) call {
@@ -49,7 +53,7 @@ func (w *world) rightsQuery(t *token) call {
 	if len(t.audience) > 0 {
 		audience = t.audience[0]
 	}
-	return post("sys/grove/authorize", w.describeClient(object{"questions": rightsQuestions, "cost": 0}, t.limits, audience))
+	return post("sys/grove/authorize", w.describeClient(freeRightsQuestions(), t.limits, audience))
 }
 
 // checkAll judges every credential after a step. All tokens are asked for their rights. The other
@@ -117,7 +121,7 @@ func (w *world) actorMayStop(t *token) bool {
 func (w *world) visitAll(k *key, seen *observation) {
 	switch t := k.token; {
 	case k.jwt:
-		w.introspect(k, false)
+		w.introspect(k, false, false)
 	case t.wrapping:
 		if w.refusal(k, access{}) != admitted {
 			w.unwrap(k)
@@ -134,7 +138,7 @@ func (w *world) visitAll(k *key, seen *observation) {
 }
 
 func (w *world) visitFrom(k *key, outside bool) {
-	w.introspect(k, outside)
+	w.introspect(k, outside, false)
 	w.checkCustomer(k, outside)
 	w.askUserInfo(k, outside)
 	if w.thorough || k == w.actor {

@@ -41,7 +41,7 @@ var entrances = []entrance{
 		return w.send(page.with("Cookie", "grove_session="+session).from(a.outside)).contains(secretValue)
 	}},
 	{"check", applicationRights, func(w *world, token string, a access) bool {
-		fields := object{"path": pathFor(a.needs), "charge": true, "client_address": address(a.outside)}
+		fields := object{"path": pathFor(a.needs), "client_address": address(a.outside)}
 		return w.send(w.readCheck(token, fields)).allowed()
 	}},
 	{"gateway", applicationRights, func(w *world, token string, a access) bool {
@@ -130,8 +130,9 @@ func (w *world) visit(e entrance, k *key, a access) bool {
 
 const introspectionPath = "sys/grove/oauth2/introspect"
 
-// introspect judges what a service learns about a token or a JWT.
-func (w *world) introspect(k *key, outside bool) {
+// introspect judges what a service learns about a token or a JWT, and reports whether that is active.
+// Unless it pays, the token keeps its uses and its budget.
+func (w *world) introspect(k *key, outside, pays bool) bool {
 	var answer struct {
 		Active   bool
 		Exp      int64
@@ -141,6 +142,9 @@ func (w *world) introspect(k *key, outside bool) {
 		Cnf      *struct{}
 	}
 	form := url.Values{"token": {k.value}, "client_address": {address(outside)}}
+	if !pays && k.token.isMetered() {
+		form.Set("charge", "false")
+	}
 	if k.token.hasBinding {
 		form.Set("client_certificate", w.connection().pem)
 	}
@@ -153,7 +157,10 @@ func (w *world) introspect(k *key, outside bool) {
 		what, why = "introspection of a JWT", w.refusal(k, access{paid: true})
 	}
 	if !w.judge(what, k, why, answer.Active) {
-		return
+		return false
+	}
+	if pays && !k.jwt {
+		t.spend(access{})
 	}
 	switch end := earlier(k.end, t.end); {
 	case !k.jwt && answer.Exp > end.Unix()+1:
@@ -167,4 +174,5 @@ func (w *world) introspect(k *key, outside bool) {
 	case answer.EntityID != "" && (t.owner == nil || answer.EntityID != t.owner.id):
 		w.fail(what+": another owner", "%s has the entity %s", k.name, answer.EntityID)
 	}
+	return true
 }

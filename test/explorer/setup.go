@@ -464,12 +464,12 @@ func setUpServices(s *apitest.Server) {
 		write(s, "auth/token/roles/"+r.name, fields)
 	}
 	write(s, "sys/grove/gateways/nginx", object{
-		"preset": "nginx", "path_prefix": "app", "charge": true, "client_address_header": "X-Real-IP",
+		"preset": "nginx", "path_prefix": "app", "client_address_header": "X-Real-IP",
 		"trusted_addresses": insideBlock, "client_certificate_header": "X-Client-Cert", "audience": shopAudience,
 	})
 	write(s, "sys/grove/gateways/service", object{"preset": "nginx", "trusted_addresses": insideBlock})
 	write(s, "sys/grove/gateways/envoy", object{
-		"preset": "envoy", "path_prefix": "app", "charge": true, "trusted_addresses": insideBlock,
+		"preset": "envoy", "path_prefix": "app", "trusted_addresses": insideBlock,
 		"audience": shopAudience,
 	})
 	write(s, "sys/quotas/rate-limit/metered", object{

@@ -121,6 +121,7 @@ func costStep(g *generator) step {
 		}
 		r := w.sendAsStep(w.readCheck(by.value, object{"path": "app/shop/1", "cost": cost}))
 		if w.judge("state a cost", by, why, r.allowed()) {
+			by.token.uses--
 			for _, b := range by.token.budgets {
 				b.spent += cost
 			}

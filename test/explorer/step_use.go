@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// spendingStep uses a token with a budget or a number of uses at one entrance.
+// spendingStep uses a token with a budget or a number of uses at one entrance. Every third step
+// then lets a service introspect it as often.
 func spendingStep(g *generator) step {
 	e, times := pick(g, entrances...), pick(g, 1, 2, 9)
 	a := access{needs: e.targets[0]}
@@ -16,6 +17,9 @@ func spendingStep(g *generator) step {
 		fmt.Sprintf("asks for %v at the entrance %s, %d times", a.needs, e.name, times), func(w *world, by *key) {
 			n := 0
 			for n < times && w.visit(e, by, a) {
+				n++
+			}
+			for i := 0; i < times && w.stepNumber%3 == 0 && w.introspect(by, false, true); i++ {
 				n++
 			}
 			w.outcome = fmt.Sprint(n, " admitted")
@@ -35,6 +39,7 @@ func rateStep(g *generator) step {
 			if !w.judge("ask under a rate limit", by, why, r.allowed()) {
 				break
 			}
+			by.token.spend(access{free: true})
 			w.rates[holder]++
 		}
 		w.outcome = fmt.Sprint(n, " admitted")
