@@ -164,6 +164,7 @@ const (
 	EventTokenUnlocked       = core.EventTokenUnlocked
 	EventTokenUsedUp         = core.EventTokenUsedUp
 	ExtraRequestsVersion     = core.ExtraRequestsVersion
+	BatchFilterVersion       = core.BatchFilterVersion
 	FilterVersion            = core.FilterVersion
 	Forbidden                = core.Forbidden
 	FullNameVersion          = core.FullNameVersion
@@ -292,6 +293,7 @@ const (
 	RowLastRestore           = core.RowLastRestore
 	RowCalendar              = core.RowCalendar
 	RowLock                  = core.RowLock
+	RowRevokedFilter         = core.RowRevokedFilter
 	RowLostRange             = core.RowLostRange
 	RowMemoryBudget          = core.RowMemoryBudget
 	RowMount                 = core.RowMount

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -171,3 +172,8 @@ func ParseChangeName(text string) (n ChangeName, ok bool) { return restore.Parse
 
 // S3SecretContext returns the associated data of the secret of a schedule.
 func S3SecretContext(schedule string) []byte { return site.S3SecretContext(schedule) }
+
+// MayMatchBatchTokens is false for a filter that only service tokens can match.
+func MayMatchBatchTokens(f *filter.Filter, calendar token.Calendar, now token.Instant) bool {
+	return core.MayMatchBatchTokens(f, calendar, now)
+}

@@ -98,6 +98,7 @@ func writeFixtures(t *testing.T) {
 		"undo":            sampleUndo(t),
 		"token-controls":  sampleTokenControls(t),
 		"keys":            sampleKeys(t),
+		"revoked-filters": sampleRevokedFilters(t),
 		"journal":         sampleJournal(t),
 		"adoption-hold":   sampleAdoptionHold(t),
 		"suspension":      sampleSuspension(t),

@@ -87,6 +87,16 @@ func sampleTokenControls(t testing.TB) *fsm.Machine {
 	return b.machine
 }
 
+// sampleRevokedFilters makes a machine with a revocation that remembers a lock and an owner.
+func sampleRevokedFilters(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, 11)
+	b.applyEach(
+		&fsm.PutLock{Lock: fsm.Lock{Name: "team", Filter: `meta.a == "9"`, Created: sampleTime, Dialect: filter.Current}},
+		&fsm.RevokeByFilter{Filter: `locked == true or group == "staff"`, Dialect: filter.Current},
+	)
+	return b.machine
+}
+
 // sampleAdoptionHold makes a machine whose revocations wait for the old server.
 func sampleAdoptionHold(t testing.TB) *fsm.Machine {
 	b := sampleAt(t, 7)

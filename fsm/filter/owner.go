@@ -38,6 +38,22 @@ func (f *Filter) IsHereditary() bool {
 	})
 }
 
+// MatchesDescendants is IsHereditary, but also accepts conditions on ancestors, as in
+// `accessor == "A" or ancestor == "A"`. Unlike an owner, an ancestor does not pass to an orphan.
+func (f *Filter) MatchesDescendants() bool {
+	return !f.Empty() && !slices.ContainsFunc(f.conditions, func(c *Condition) bool {
+		switch {
+		case c.testsOwner:
+			return false
+		case c.Value == "" || f.Negates(c):
+			return true
+		case c.Field == Accessor && c.Operator == Equal:
+			return !f.Holds(func(other *Condition) bool { return other.Field == Ancestor && other.Value == c.Value })
+		}
+		return c.Field != Ancestor && !c.ReadsOwners()
+	})
+}
+
 // compileOwner is compile for Owner and Group. "is empty" becomes the negation of a condition
 // without a value, which any owner or group satisfies.
 func (c *Condition) compileOwner() (negated bool, err error) {

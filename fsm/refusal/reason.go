@@ -575,3 +575,9 @@ const (
 	OfferDescription        Reason = 2225
 	ConsentShareExceeded    Reason = 2240
 )
+
+// The reasons of changes that would take a token out of a lock.
+const (
+	JoinEscapesLock     Reason = 2300
+	RenamingEscapesLock Reason = 2301
+)

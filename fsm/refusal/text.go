@@ -134,6 +134,10 @@ var texts = map[Reason]string{
 		"or compare with ==",
 	OrphansEscapeLock: "the lock %q covers the token with its descendants, and orphans would escape it: " +
 		"revoke the whole tree, or delete the lock first",
+	JoinEscapesLock: "the lock %q suspends the token %s, and would no longer match it as a key of that customer: " +
+		"change or delete the lock first",
+	RenamingEscapesLock: "the lock %q depends on the name %q, which would end with this change: " +
+		"write the lock with the ID instead of the name, or delete it first",
 	NoticeUnsupported:        "a notice needs cluster version %d",
 	NoticeDialectUnsupported: "the notice needs cluster version %d",
 	NoticeName:               "a notice needs a name of at most %d bytes",

@@ -159,8 +159,7 @@ func (m *model) stepBatch(o *fsm.ByBatch) outcome {
 		return outcome{code: fsm.Forbidden, uses: -1}
 	}
 	c := mustCommand(fsm.Item{Kind: o.Inner, Body: o.Body})
-	// A batch token always counts as just used.
-	caller := &modelToken{rec: o.Token.Record(token.Hash{}), parent: m.accessors[o.Token.Parent], lastUsed: m.at}
+	caller := m.asToken(&o.Token)
 	if caller.parent != nil && m.stage == raised {
 		caller.rec.Login.Entity = caller.parent.rec.Login.Entity
 	}
@@ -175,7 +174,12 @@ func (m *model) stepBatch(o *fsm.ByBatch) outcome {
 	return a
 }
 
-// isRevoked reports whether the path of t was revoked. Issued identifies the token, because the
+// asToken returns a batch token in the form that filters read. It always counts as just used.
+func (m *model) asToken(b *fsm.BatchToken) *modelToken {
+	return &modelToken{rec: b.Record(token.Hash{}), parent: m.accessors[b.Parent], lastUsed: m.at}
+}
+
+// isRevoked reports whether a path or a filter has revoked t. Issued identifies the token, because the
 // simulation issues at most one per state version.
 func (m *batchModel) isRevoked(t *fsm.BatchToken) bool {
 	return slices.ContainsFunc(m.tokens, func(b *batch) bool { return b.token.Issued == t.Issued && b.revoked })

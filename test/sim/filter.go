@@ -185,6 +185,13 @@ func (m *model) revokeByFilter(c *fsm.RevokeByFilter) fsm.Code {
 		n.revoked = true
 	}
 	m.forgetSelected(func(n *modelToken) bool { return filters[c.Filter](n, m.at, c.Dialect) })
+	for _, b := range m.batches.tokens {
+		n := m.asToken(b.token)
+		if b.token.Parent != "" {
+			n.parent = &modelToken{} // the deadlines of the ancestors do not count
+		}
+		b.revoked = b.revoked || filters[c.Filter](n, m.at, c.Dialect)
+	}
 	return 0
 }
 

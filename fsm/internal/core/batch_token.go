@@ -139,7 +139,7 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 }
 
 // BatchAlive reports whether a batch token is valid: its deadline has not passed, its parent is
-// alive, neither its path nor its entity was revoked after it was issued, and no JoinCustomer has ended it.
+// alive, no later revocation has selected its path, its entity or its fields, and no JoinCustomer has ended it.
 func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	now = m.Meta.Now(now)
 	if b.deadline() <= now {
@@ -148,7 +148,7 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	if m.RevokedPaths.Revokes(b.Path, b.Issued) || m.RevokedPaths.LostAtStart(b.Issued, b.Created) {
 		return false
 	}
-	if m.batchOwnerRevoked(b) {
+	if m.batchOwnerRevoked(b) || m.batchMatchedFilter(b, now) {
 		return false
 	}
 	if b.Budget != 0 && !m.Tokens.Budgets.Table.Has(b.Budget) {
@@ -190,7 +190,9 @@ func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor,
 	})
 	first, ok := ring.Key(ring.FirstCredentialTerm)
 	keysReplaced := ok && first.Installed >= at
-	if keysReplaced || len(locks) > 0 {
+	ofRoot := m.RevokedPaths.filters.since("", revokedpath.Version{})
+	filterRevoked := len(ofRoot) > 0 && ofRoot[len(ofRoot)-1].At >= at
+	if keysReplaced || filterRevoked || len(locks) > 0 {
 		return true
 	}
 	base := "auth/"

@@ -137,5 +137,13 @@ func (c *ByBatch) Apply(m *Machine, x *ApplyContext) Result {
 		isSuspended(c.command, m.Tokens.BatchLocks(&c.Token, m.Meta.At), m.Entities.Standing(login)) {
 		return Result{Stale: true}
 	}
+	if m.Meta.Supports(lockEscapeVersion) && c.hasHeldParent(m) && !TraitsOf(c.command).RevokesOthers {
+		return Result{Stale: true}
+	}
 	return m.applyEffect(c.command, &ApplyContext{Index: x.Index, At: x.At, Budget: c.Token.Budget})
+}
+
+func (c *ByBatch) hasHeldParent(m *Machine) bool {
+	ts := &m.Tokens
+	return c.Token.Parent != "" && ts.withHolds(nil, ts.Forest.FindAccessor(c.Token.Parent), m.Meta.At) != nil
 }

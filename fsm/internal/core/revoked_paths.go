@@ -3,11 +3,16 @@ package core
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
 
-// revokedPaths holds the source paths whose batch tokens are revoked. A copy is immutable.
-type revokedPaths struct{ revokedpath.Table }
+// revokedPaths holds the source paths and the filters whose batch tokens are revoked. A copy is
+// immutable.
+type revokedPaths struct {
+	revokedpath.Table
+	filters revokedFilters
+}
 
 // revoke revokes the batch tokens that e covers.
 func (p *revokedPaths) revoke(e revokedpath.Entry, m *Machine) {
@@ -34,7 +39,7 @@ func (p *revokedPaths) keep(entries []revokedpath.Entry, m *Machine) {
 func (p *revokedPaths) Check(m *Machine) error { return p.Table.Check(m.StateVersion()) }
 
 func (p *revokedPaths) Memory() []MemoryCount {
-	return CountedAs("revoked_paths", func() int { return p.Footprint() })
+	return CountedAs("revoked_paths", func() int { return p.Footprint() + ordered.Weight(p.filters.byTeam) })
 }
 
 func (*revokedPaths) BelongsTo() Side { return Data }
@@ -54,14 +59,16 @@ func (p *revokedPaths) Merge(mg *RestoreMerge) {
 
 // The kinds of the snapshot rows of revoked paths.
 const (
-	RowRevokedPath RowKind = 101
-	RowLostRange   RowKind = 102
+	RowRevokedPath   RowKind = 101
+	RowLostRange     RowKind = 102
+	RowRevokedFilter RowKind = 104
 )
 
 func (p *revokedPaths) RowTypes(*Restorer) []RowType {
 	return []RowType{
 		NewRowType(RowRevokedPath, "revoked_paths", p.Restore),
 		NewRowType(RowLostRange, "lost_ranges", p.RestoreLostRange),
+		NewRowType(RowRevokedFilter, "revoked_filters", p.filters.restore),
 	}
 }
 
@@ -69,12 +76,13 @@ func (p *revokedPaths) Freeze(*Machine) FrozenArea { return *p }
 func (revokedPaths) Portable() FrozenArea          { return nil }
 
 func (p revokedPaths) Rows() []RowSet {
-	return []RowSet{RowsOf(RowRevokedPath, p.All()), RowsOf(RowLostRange, p.LostRanges())}
+	return []RowSet{
+		RowsOf(RowRevokedPath, p.All()), RowsOf(RowLostRange, p.LostRanges()), RowsOf(RowRevokedFilter, p.filters.rows()),
+	}
 }
 
-// Compare adds the paths that were revoked since the snapshot. The batch tokens that were issued at
-// these paths before the snapshot work again. They are not stored, so the report can name only the
-// paths.
+// Compare adds the paths and filters that were revoked since the snapshot. Their batch tokens from
+// before the snapshot work again. These are not stored, so the report cannot name them.
 func (p revokedPaths) Compare(c *RestoreComparison) {
 	if c.Restored.header.Salt != c.Present.header.Salt {
 		return
@@ -87,6 +95,15 @@ func (p revokedPaths) Compare(c *RestoreComparison) {
 	for _, e := range present.All() {
 		if revokedUntil[e.Prefix].Before(e.Version) && !isJoin(e) {
 			c.Changes.Add("batch_tokens_of_path", RestoreReturns, e.Prefix)
+		}
+	}
+	kept := map[revokedpath.Version]bool{}
+	for _, r := range p.filters.rows() {
+		kept[r.Version] = true
+	}
+	for _, r := range present.filters.rows() {
+		if !kept[r.Version] {
+			c.Changes.Add("batch_tokens_of_filter", RestoreReturns, r.Filter)
 		}
 	}
 }

@@ -72,13 +72,15 @@ func (l *Lock) compile(prepared *Preselection) (*filter.Filter, error) {
 		return nil, errors.New(`the filter of a lock cannot use the field "locked"`)
 	case l.Descendants && l.Dialect == filter.Original:
 		return nil, fmt.Errorf("a lock of descendants needs cluster version %d: "+
-			"finish the upgrade of all servers first", DialectVersion)
+			"finish the upgrade of all servers first, or lock only the matches with descendants=false", DialectVersion)
 	case l.Descendants && f.ReadsOwners():
 		return nil, errors.New("a lock of descendants cannot negate owner or group, or combine them with other " +
-			"fields, because their results can change; a lock of only owners and groups always covers the descendants")
+			"fields, because their results can change: name only owners and groups, or lock only the matches with " +
+			"descendants=false")
 	case l.Descendants && f.Variable() != nil:
 		return nil, fmt.Errorf("a lock of descendants cannot use this condition on %q, whose result can change: "+
-			"use the accessor, names, policies, metadata or a date of creation", f.Variable().Name)
+			"use the accessor, names, policies, metadata or a date of creation, or lock only the matches with "+
+			"descendants=false", f.Variable().Name)
 	}
 	return f.Bounded(), nil
 }

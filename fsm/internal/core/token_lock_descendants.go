@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -76,6 +77,34 @@ func (ts *Tokens) coverDescendants() {
 	}
 }
 
+// lockEscapeVersion is the cluster version that closes these ways out of a lock: a key joins a
+// customer, a token loses the ancestor that a lock names, an entity or a group loses its name, and the
+// write of a batch token races with a hold of its parent.
+const lockEscapeVersion = 11
+
+// CheckNewMetadata returns a refusal and false if the token matches a lock that it would no longer
+// match with the metadata of changed.
+func (ts *Tokens) CheckNewMetadata(ref forest.Ref, changed *token.Record) (r Result, ok bool) {
+	if !ts.Meta.Supports(lockEscapeVersion) || len(ts.FilterLocks) == 0 {
+		return r, true
+	}
+	var parent token.Accessor
+	if p := ts.Forest.Parent(ref); p != 0 {
+		parent = ts.Forest.Record(p).Accessor
+	}
+	now := ts.Meta.At
+	before, after := ts.subject(ref, now), ts.Detach(changed, parent, now)
+	after.LastUsed, after.TrackedSince = ts.Forest.Token(ref).LastUsed(), ts.trackedSince
+	for _, l := range ts.FilterLocks {
+		f := l.Selector.Filter
+		readsMetadata := f.Uses(filter.MetaValue) || f.Uses(filter.MetaKeys)
+		if readsMetadata && before.Matches(f) && !after.Matches(f) {
+			return Refuse(Invalid, refusal.JoinEscapesLock, l.Name, string(changed.Accessor)), false
+		}
+	}
+	return r, true
+}
+
 // CheckOrphaning returns a refusal and false if a lock covers the descendants of the token.
 func (ts *Tokens) CheckOrphaning(ref forest.Ref) (r Result, ok bool) {
 	for _, l := range ts.plainLocksOf(ref, ts.Meta.At) {
@@ -83,5 +112,28 @@ func (ts *Tokens) CheckOrphaning(ref forest.Ref) (r Result, ok bool) {
 			return Refuse(Invalid, refusal.OrphansEscapeLock, l.Name), false
 		}
 	}
+	if !ts.Meta.Supports(lockEscapeVersion) {
+		return r, true
+	}
+	for _, l := range ts.FilterLocks {
+		if ts.selectsChildrenByDescent(l.Selector.Filter, ref) {
+			return Refuse(Invalid, refusal.OrphansEscapeLock, l.Name), false
+		}
+	}
 	return r, true
+}
+
+// selectsChildrenByDescent reports whether f names a parent or an ancestor that the children of the
+// token would lose as orphans.
+func (ts *Tokens) selectsChildrenByDescent(f *filter.Filter, ref forest.Ref) bool {
+	return slices.ContainsFunc(f.Conditions(), func(c *filter.Condition) bool {
+		if (c.Field != filter.Parent && c.Field != filter.Ancestor) || c.Value == "" || f.Negates(c) {
+			return false
+		}
+		named := token.Accessor(c.Value)
+		if ts.Forest.FindAccessor(named) == ref {
+			return true
+		}
+		return c.Field == filter.Ancestor && new(ts.subject(ref, ts.Meta.At)).HasAncestor(named)
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
@@ -172,6 +173,10 @@ func (v Scope) BatchIssuer() core.BatchIssuer { return v.m.BatchIssuers()[0] }
 func (v Scope) BatchAlive(b *core.BatchToken, now token.Instant) bool {
 	return v.in.Owns(b.Path) && v.m.BatchAlive(b, now)
 }
+
+// HasHadMount reports whether a path lies at, inside or above a stored mount, or did so as far as the
+// state remembers. The path has no final slash.
+func (v Scope) HasHadMount(path string) bool { return incident.HasHadMount(v.m, v.in.Key(path)) }
 
 // BatchRecord is BatchToken.Record with the entity and the ceilings that the token inherits.
 func (v Scope) BatchRecord(b *core.BatchToken, h token.Hash) token.Record {

@@ -198,7 +198,9 @@ func TestLockOfDescendantsFollowsAJoin(t *testing.T) {
 		"the key never matches":         {onlyTheKey + `meta.customer == "other"`, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := fsmtest.NewCustomerFixture(t)
+			b := fsmtest.NewFixture(t)
+			b.MustApply(&core.SetClusterVersion{Version: 10}) // later versions refuse a join that ends a match
+			b.MustApply(&customer.PutPlan{Name: "free"})
 			lock := &core.PutLock{Lock: core.Lock{Name: "l", Filter: tc.filter, Dialect: b.M.FilterDialect(), Descendants: true}}
 			if tc.isKeyYounger {
 				b.MustApply(lock)
@@ -218,6 +220,29 @@ func TestLockOfDescendantsFollowsAJoin(t *testing.T) {
 				}
 				b.SnapshotAndRestore()
 			}
+		})
+	}
+}
+
+func TestJoinTakesNoTokenOutOfALock(t *testing.T) {
+	for filter, escapes := range map[string]bool{
+		`meta.team == "a" and meta.customer != "acme"`:    true,
+		`meta.job == "b" and meta.customer is empty`:      true, // matches only the child
+		`meta.team == "a" and "customer" not in meta`:     true,
+		`meta.team == "a" and meta.customer != "other"`:   false,
+		`meta.team == "a" or meta.customer == "acme"`:     false,
+		`meta.team == "other" and meta.customer is empty`: false,
+	} {
+		t.Run(filter, func(t *testing.T) {
+			b := fsmtest.NewCustomerFixture(t)
+			key := b.CreatePlainKey(b.Root, map[string]string{"team": "a"})
+			b.CreatePlainKey(key.Hash, map[string]string{"job": "b"})
+			b.MustApply(&core.PutLock{Lock: core.Lock{Name: "l", Filter: filter, Dialect: b.M.FilterDialect()}})
+			if escapes {
+				b.WantRefused(core.Invalid, "change or delete the lock first", joinCommand(key, "acme"))
+				b.MustApply(&core.DeleteLock{Name: "l"})
+			}
+			b.MustApply(joinCommand(key, "acme"))
 		})
 	}
 }

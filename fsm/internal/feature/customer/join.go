@@ -128,6 +128,9 @@ func (c *JoinCustomer) collect(
 		if r, ok := ts.CheckRoom(&rec); !ok {
 			return tree, r
 		}
+		if r, ok := ts.CheckNewMetadata(ref, &rec); !ok {
+			return tree, r
+		}
 		tree.refs, tree.records = append(tree.refs, ref), append(tree.records, rec)
 	}
 	for _, outer := range tree.outermost {

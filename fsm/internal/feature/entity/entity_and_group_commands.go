@@ -42,6 +42,11 @@ func (c *PutEntity) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		if err := x.ResolveIdentities(m, c.Change.ID); err != nil {
 			return err
 		}
+		if e, _ := x.Identities(m).Entity(c.Change.ID); renames(e.Name, c.Change.Name) {
+			if err := m.CheckRenaming(e.Name, false); err != nil {
+				return err
+			}
+		}
 		return x.Identities(m).PutEntity(&c.Change, stamp)
 	})
 }
@@ -60,6 +65,9 @@ func (c *PutEntity) GoingBack(m *core.Machine) core.Outcome {
 		}
 	})
 }
+
+// renames reports whether a write with the optional name gives an object another one.
+func renames(old string, name *string) bool { return name != nil && !identity.SameName(old, *name) }
 
 func growthOfWrite(creates bool) core.Growth {
 	if creates {
@@ -151,6 +159,10 @@ func (c *MergeEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 		for _, from := range c.Merge.From[:min(len(c.Merge.From), identity.MaxMergeSources)] {
 			if from == c.Merge.To {
 				continue // the store refuses the merge
+			}
+			e, _ := x.Identities(m).Entity(from)
+			if err := m.CheckRenaming(e.Name, false); err != nil {
+				return err
 			}
 			if err := merged.MoveSecrets(from.String(), c.Merge.To.String(), c.Force); err != nil {
 				return err
@@ -280,6 +292,11 @@ func (c *PutGroup) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
 		if err := x.ResolveIdentities(m, c.Change.IDsWithin(stamp.Bounds())...); err != nil {
 			return err
+		}
+		if g := x.Identities(m).Group(c.Change.ID); g != nil && renames(g.Name, c.Change.Name) {
+			if err := m.CheckRenaming(g.Name, true); err != nil {
+				return err
+			}
 		}
 		return x.Identities(m).PutGroup(&c.Change, stamp)
 	})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
@@ -49,11 +50,10 @@ func (c *Offboard) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.Refuse(core.Invalid, refusal.EntityNotFound, c.Entity)
 	}
 	revocation := search.RevokeByFilter{Filter: OwnerFilter(id), Expect: c.Expect, Dialect: m.FilterDialect()}
-	r := revocation.Apply(m, x)
+	r := revocation.Revoke(m, x, func(*filter.Filter) { m.RecordOffboarding(id, &e) })
 	if r.Code != 0 {
 		return r
 	}
-	m.RecordOffboarding(id, &e)
 	if c.Disable && !e.Disabled {
 		// This cannot be refused: the entity exists, and only its flag changes.
 		new(PutEntity{Change: identity.EntityChange{ID: id, Disabled: new(true)}}).Apply(m, x)

@@ -4,9 +4,14 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -38,6 +43,28 @@ func (h History) Vacancies(path string) (changes []*Change) {
 		}
 	}
 	return changes
+}
+
+// HasHadMount reports whether the key of a path overlaps a present or former mount. The history lacks
+// disabled secrets engines, but their disabling has revoked their paths. A revoked path also stands for
+// tokens that had no mount.
+func HasHadMount(m *core.Machine, key string) bool {
+	overlaps := func(other string) bool {
+		other = strings.TrimSuffix(other, "/")
+		return namespace.Of(other+"/") == namespace.Of(key+"/") && (core.IsAtOrBelow(key, other) || core.IsAtOrBelow(other, key))
+	}
+	ofMount := func(mt mount.Mount) bool { return overlaps(mt.Path) }
+	if slices.ContainsFunc(m.Mounts.All(), ofMount) || slices.ContainsFunc(ordered.Values(m.Mounts.Disabled), ofMount) {
+		return true
+	}
+	if slices.ContainsFunc(HistoryOf(m).moves.Values(), func(c *Change) bool { return overlaps(c.From) }) {
+		return true
+	}
+	return slices.ContainsFunc(m.RevokedPaths.All(), func(e revokedpath.Entry) bool {
+		name := namespace.NameOf(e.Prefix + "/")
+		coversEveryMethod := name == "" || name == "/" || name == "auth/"
+		return !coversEveryMethod && overlaps(e.Prefix)
+	})
 }
 
 // Lineage is what a user's accounts have been known as.

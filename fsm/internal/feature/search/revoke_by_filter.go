@@ -10,7 +10,8 @@ import (
 )
 
 // RevokeByFilter revokes all tokens that match Filter, with their descendants. If Expect is set and
-// differs from their total number, the result is Conflict and nothing is revoked.
+// differs from their total number, the result is Conflict and nothing is revoked. Batch tokens end
+// too, but are not counted.
 type RevokeByFilter struct {
 	Caller  core.Caller    `cbor:"1,keyasint"`
 	Filter  string         `cbor:"2,keyasint"`
@@ -38,6 +39,11 @@ func (c *RevokeByFilter) Preselection() core.PreselectionRequest {
 }
 
 func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Revoke(m, x, m.RevokeBatchMatches)
+}
+
+// Revoke is Apply with the function that ends the batch tokens, which runs only on success.
+func (c *RevokeByFilter) Revoke(m *core.Machine, x *core.ApplyContext, endBatchTokens func(*filter.Filter)) core.Result {
 	if c.Dialect > m.FilterDialect() {
 		return core.Refuse(core.Invalid, refusal.FilterDialectUnsupported, core.DialectVersion)
 	}
@@ -62,6 +68,7 @@ func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 		report.Certificates = s.countCertificates(revoked, &RevocationTargets{})
 	}
 	m.Tokens.Forest.SetRevocations().Add(revoked)
+	endBatchTokens(f)
 	recent := core.RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, Bounded: f.Bounded()}
 	m.Tokens.RevokeUsedUp(recent)
 	m.Dedup.DropUsedUp(recent.Bounded)
