@@ -42,7 +42,7 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 		{"DELETE", "auth/token/roles/web", nil, 204},
 		{"PUT", "sys/policies/acl/Upper", obj{"policy": `path "a" { capabilities = ["read"] }`}, 200},
 		{"DELETE", "sys/policies/acl/upper", nil, 204},
-		{"PUT", "sys/leases/revoke-prefix/auth/none", nil, 200},
+		{"PUT", "sys/leases/revoke-prefix/auth/token/create/none", nil, 200},
 		{"POST", "sys/auth/token/tune", obj{"description": "d"}, 204},
 	} {
 		t.Run(fmt.Sprintf("%d %s %s", i, tt.method, tt.path), func(t *testing.T) {

@@ -77,7 +77,7 @@ func TestFiltersTellEqualNamesApart(t *testing.T) {
 		cases[`(`+name+` or role == "x") and within == "red"`] = "red red/dev"
 	}
 	for filter, want := range cases {
-		root.set("sys/grove/locks/l", obj{"filter": filter})
+		root.set("sys/grove/locks/l", obj{"filter": filter, "descendants": false})
 		if got := refused(bobs); got != want {
 			t.Errorf("a lock of %s stops %q, want %q", filter, got, want)
 		}
@@ -123,7 +123,7 @@ func TestNamedOwnerCannotEscapeIntoAChildNamespace(t *testing.T) {
 		`(namespace == "blue" and owner == "bob") or owner == "bob"`:          "blue root",
 		`within == "red" and not (namespace == "red/dev" and owner == "bob")`: "batch red service stranger",
 	} {
-		root.set("sys/grove/locks/l", obj{"filter": filter})
+		root.set("sys/grove/locks/l", obj{"filter": filter, "descendants": false})
 		if got := refused(holders); got != want {
 			t.Errorf("a lock of %s stops %q, want %q", filter, got, want)
 		}

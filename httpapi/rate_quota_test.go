@@ -147,7 +147,7 @@ func TestRateQuotaSparesRevocationsAndUses(t *testing.T) {
 	s.Get("", "sys/health").Want(200)
 	s.Post(first, "auth/token/revoke-self", nil).Want(204)
 	s.Post(apitest.RootID, "auth/token/revoke", apitest.Obj{"token": second}).Want(204)
-	s.Post(apitest.RootID, "sys/leases/revoke-prefix/auth/none", nil).Want(200)
+	s.Post(apitest.RootID, "sys/leases/revoke-prefix/auth/token/create/none", nil).Want(200)
 	s.Delete(apitest.RootID, "sys/mounts/kv").Want(204)
 	// Neither a guess nor the name of an object earns the exemption.
 	s.Post("hvs.guess", "auth/token/revoke-self", nil).Want(429)

@@ -348,7 +348,7 @@ func TestNamedTimesAreRealTime(t *testing.T) {
 	ofPolicy := s.Token(obj{"policies": "whole", "ttl": "2h"})
 	ofRule := s.TokenWithPolicy(fmt.Sprintf("path \"sys/mounts\" {\ncapabilities = [\"read\"]\nexpiration = %q\n}", end), obj{"ttl": "2h"})
 	locked := s.Token(obj{"ttl": "3h", "meta": obj{"team": "x"}})
-	succeed(s, "POST sys/grove/locks/x", obj{"filter": fmt.Sprintf("expires > %q and meta.team == x", rfc3339(start.Add(150*time.Minute))), "until": end})
+	succeed(s, "POST sys/grove/locks/x", obj{"filter": fmt.Sprintf("expires > %q and meta.team == x", rfc3339(start.Add(150*time.Minute))), "until": end, "descendants": false})
 	for filter, want := range map[string]int{
 		`created == "today"`: 3, `created == "2027-01-15"`: 3, `created > "` + end + `"`: 0,
 		`expires < "` + rfc3339(start.Add(150*time.Minute)) + `"`: 2, `expires == "today"`: 3, `expires == "tomorrow"`: 0,

@@ -140,7 +140,7 @@ func TestForgottenRevocationsHoldChildren(t *testing.T) {
 	p := newFullPair(t)
 	parent, _, _ := p.oldFamily()
 	for range 1025 {
-		p.Post(root, "sys/leases/revoke-prefix/database", nil).Want(200)
+		p.Post(root, "sys/leases/revoke-prefix/sys/none", nil).Want(200)
 	}
 	p.advance(time.Minute)
 	child := p.oldChild(parent)

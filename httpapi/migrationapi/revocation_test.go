@@ -83,7 +83,7 @@ func TestRevocationThatIsNotPassedOn(t *testing.T) {
 	p.Get(children[0], lookupSelf).Want(200)
 	before := p.requests.Load()
 	p.Post(root, "auth/token/revoke", obj{"token": p.Token(nil)}).Want(204).Advises()
-	p.Post(root, "sys/leases/revoke-prefix/database", nil).Advises()
+	p.Post(root, "sys/leases/revoke-prefix/sys/none", nil).Want(200).Advises()
 	if n := p.requests.Load() - before; n != 0 {
 		t.Errorf("the old server got %d requests, want none", n)
 	}

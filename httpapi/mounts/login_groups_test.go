@@ -259,7 +259,7 @@ func TestNoOtherJobLiftsALockOfAGroup(t *testing.T) {
 		review["batch child of the key"] = c.Batch(review["key"], obj{})
 		wrapping := c.Wrapped("GET", review["login"], "auth/token/lookup-self", nil).Want(200).Text("wrap_info.token")
 		production := only(job("ci", "production"))
-		c.Post(rootID, "sys/grove/locks/l", obj{"filter": filter}).Want(200).Is("data.tokens", 8)
+		c.Post(rootID, "sys/grove/locks/l", obj{"filter": filter, "descendants": false}).Want(200).Is("data.tokens", 8)
 		c.wantReads(review, somePaths, "")
 		c.wantReads(production, somePaths, somePaths)
 		c.Post(wrapping, "sys/wrapping/unwrap", nil).Want(403)
@@ -289,7 +289,7 @@ func TestOnlyGroupsThatGrantExemptFromALock(t *testing.T) {
 	c.role("plain", obj{"user_claim": "project"})
 	production := only(job("ci", "production"))
 	plain := only(job("plain", "review"))
-	c.Post(rootID, "sys/grove/locks/l", obj{"filter": `owner is not empty and group != "production"`}).Want(200).Is("data.tokens", 1)
+	c.Post(rootID, "sys/grove/locks/l", obj{"filter": `owner is not empty and group != "production"`, "descendants": false}).Want(200).Is("data.tokens", 1)
 	c.wantReads(plain, somePaths, "")
 	c.wantReads(production, somePaths, somePaths)
 	c.Call("POST", "", "auth/jwt/login", obj{"role": "ci", "jwt": c.provider.Sign(obj{
@@ -331,7 +331,7 @@ func TestChildForAnExemptEntityObeysTheLockOfItsCreator(t *testing.T) {
 			return only(c.Post(id, "auth/token/create/as", obj{"entity_alias": "oncall"}).Want(200).Text("auth.client_token"))
 		}
 		ofAmy, ofRoot := childOf(c.token("basic", obj{})), childOf(rootID)
-		lock := obj{"filter": "owner is not empty and " + tc.exempt}
+		lock := obj{"filter": "owner is not empty and " + tc.exempt, "descendants": false}
 		if tc.version < fsm.CreatorVersion {
 			c.Post(rootID, "sys/grove/locks/l", lock).Want(200).Is("data.tokens", 1) // as the earlier nodes decide
 			c.RaiseClusterVersion()

@@ -72,7 +72,7 @@ func TestSignedTokenEndsWithItsBatchToken(t *testing.T) {
 		active  bool
 	}{
 		"the path of the login":     {true, "auth/people", false},
-		"another path":              {true, "auth/other", true},
+		"another path":              {true, "auth/people/login/amy", true},
 		"the path of a batch child": {false, "auth/token/create", false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -112,7 +112,9 @@ func TestLockOfAGroupFollowsItsMembersAndCoversAllDescendants(t *testing.T) {
 	o.wantStatus(200, family...)
 	o.wantStatus(403, outsider)
 
-	o.Post(root, "identity/group/id/"+o.shop, obj{"name": "store"}).Want(204)
+	o.Post(root, "identity/group/id/"+o.shop, obj{"name": "store"}).Refused(400, "with the ID instead")
+	o.Delete(root, "identity/group/id/"+o.shop).Want(204)
+	o.Post(root, "identity/group", obj{"name": "store"}).Want(200)
 	o.List(root, "sys/grove/locks").Warns(`The lock "l" names the group "shop,all", which does not exist.`)
 	o.Post(root, "sys/grove/locks/l", obj{"filter": `owner == "Bob B" and role == "x"`, "descendants": true}).Refused(400, "their results can change")
 	many := strings.Repeat(`group == "store" or `, 63) + `group == "store"`

@@ -86,6 +86,10 @@ func checkOwnWriteFilter(f *filter.Filter) error {
 			return apierror.BadRequest("invalid filter: a holder cannot negate %s, "+
 				"because a misspelled name would select all tokens", c.Name)
 		}
+		if c.Field == filter.Type && (c.Value == "batch") != f.Negates(c) {
+			return apierror.BadRequest("invalid filter: a holder selects only service tokens; " +
+				"to stop batch tokens, revoke or lock their parent, or ask an administrator")
+		}
 	}
 	return checkEmptyMetadata(f)
 }

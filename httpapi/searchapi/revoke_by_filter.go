@@ -1,11 +1,8 @@
 package searchapi
 
 import (
-	"slices"
-
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -34,9 +31,9 @@ func filterTargets(rq *request.Context) (targets fsm.RevocationTargets, err erro
 	if err := checkEmptyMetadata(targets.Filter); err != nil {
 		return targets, err
 	}
-	if slices.ContainsFunc(targets.Filter.Conditions(),
-		func(c *filter.Condition) bool { return c.Field == filter.Type && c.Value == "batch" }) {
-		rq.Warn("batch tokens are not stored, so no filter revokes them: lock them, or revoke their parent or path")
+	if !rq.Node.SupportsVersion(fsm.BatchFilterVersion) && fsm.MayMatchBatchTokens(targets.Filter, rq.Clock().Calendar(), rq.State.Now) {
+		rq.Advise("Matching batch tokens keep working until the cluster has version %d: lock them, "+
+			"or repeat the revocation after the upgrade.", fsm.BatchFilterVersion)
 	}
 	return targets, nil
 }

@@ -55,8 +55,8 @@ func TestFiltersDuringAnUpgrade(t *testing.T) {
 		s.Post(rootID, revokeByFilter, obj{"filter": filter}).Want(400)
 	}
 	s.Post(rootID, revokeByFilter, obj{"filter": `policies matches "^pay\\S" or path matches "^auth/Staff/login/r"`}).Want(200)
-	s.LockTeam(obj{"descendants": true}).Want(400)
-	s.LockTeam().Want(200)
+	s.LockTeam().Refused(400, "descendants=false")
+	s.LockTeam(obj{"descendants": false}).Want(200)
 	raise(fsm.DialectVersion)
 	s.Get(rootID, apitest.TeamLockPath).Want(200).Is("data.tokens", 1).
 		Warns(`The lock "team" keeps the rules of an earlier release for missing keys, letter case and expiry. Write its filter again to use the current ones.`)
@@ -101,7 +101,7 @@ func TestLockOfDescendants(t *testing.T) {
 	service := child(member, nil)
 	batch := child(service, obj{"type": "batch", "policies": arr{"default"}})
 
-	s.LockTeam().Want(200).Is("data.tokens", 1).Is("data.unlocked_descendants", 1)
+	s.LockTeam(obj{"descendants": false}).Want(200).Is("data.tokens", 1).Is("data.unlocked_descendants", 1)
 	s.Get(service, "auth/token/lookup-self").Want(200)
 	s.LockTeam(obj{"descendants": true}).Want(200).Is("data.tokens", 2).Is("data.descendants", true).Warns("2 root tokens are among these tokens")
 	for _, id := range []string{member, service, batch} {

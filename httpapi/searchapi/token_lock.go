@@ -95,17 +95,13 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 	if rq.Op == acl.Update {
 		revocation.WarnOfLockSurvivors(rq, f)
 	}
-	advice := "Set descendants=true to lock them, too."
-	if f.ReadsOwners() { // such a lock cannot have descendants
-		advice = "A lock of only owners and groups, without a negation, covers them."
-	}
-	// Batch children are not stored, so a count of 0 does not prove that no descendant escapes.
-	switch undecided := rq.Op == acl.Update && !rq.Fields.Has("descendants"); {
-	case unlocked > 0:
+	if unlocked > 0 {
+		advice := "Set descendants=true to lock them, too."
+		if f.ReadsOwners() { // such a lock cannot have descendants
+			advice = "A lock of only owners and groups, without a negation, covers them."
+		}
 		rq.Warn("Descendants of the matching tokens keep working and can create tokens (%d, without batch tokens). %s",
 			unlocked, advice)
-	case undecided && report.Tokens > 0 && !f.Uses(filter.Ancestor) && !f.IsHereditary():
-		rq.Warn("Batch tokens that the matching tokens have created keep working unless they match. %s", advice)
 	}
 	return d, nil
 }
@@ -193,13 +189,28 @@ func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
 	if err := checkEmptyMetadata(f); err != nil {
 		return l, err
 	}
-	// A hereditary filter covers the descendants by itself, and follows later changes of groups.
 	l = fsm.Lock{
-		Name: rq.Fields.Text("name"), Filter: f.String(), Dialect: f.Dialect(), Descendants: rq.Fields.Boolean("descendants") && !f.IsHereditary(),
+		Name: rq.Fields.Text("name"), Filter: f.String(), Dialect: f.Dialect(),
 		Reason: rq.Fields.Text("reason"), Created: rq.State.Now,
 	}
+	// A filter on owners or ancestors covers the descendants by itself, and follows later changes of groups.
+	l.Descendants = wantsDescendants(rq, &l) && !f.MatchesDescendants()
 	l.Until, err = lockEnd(rq.Clock().Calendar(), rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
 	return l, err
+}
+
+// wantsDescendants returns the field "descendants", which is true by default. A write that repeats the
+// filter of a stored lock, such as one that prolongs it, keeps the choice of that lock instead.
+func wantsDescendants(rq *request.Context, l *fsm.Lock) bool {
+	if rq.Fields.Has("descendants") {
+		return rq.Fields.Boolean("descendants")
+	}
+	for _, stored := range currentLocks(rq) {
+		if stored.Name == l.Name && stored.Filter == l.Filter {
+			return stored.Descendants
+		}
+	}
+	return true
 }
 
 // lockEnd returns the time at which a lock expires, 0 for never.

@@ -157,9 +157,9 @@ func TestLockInAuditRecordsAndLists(t *testing.T) {
 func TestInvalidLocksAreRefused(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t)
-	s.LockTeam().Refused(400, "cluster version 2")
+	s.LockTeam(obj{"descendants": false}).Refused(400, "cluster version 2")
 	s.Delete(rootID, apitest.TeamLockPath).Refused(400, "cluster version 2")
-	s.LockTeam(obj{"dry_run": true}).Want(200)
+	s.LockTeam(obj{"descendants": false, "dry_run": true}).Want(200)
 	s.RaiseClusterVersion()
 	for _, tc := range []struct {
 		body obj

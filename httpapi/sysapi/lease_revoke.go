@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -122,12 +123,34 @@ func forceTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 }
 
 // revocationPrefix returns the prefix from the path. It refuses a prefix that covers the initial
-// root token. In Vault that token has no lease and survives; here it would be revoked.
+// root token. In Vault that token has no lease and survives; here it would be revoked. It also refuses
+// a prefix at which nothing was ever issued.
 func revocationPrefix(rq *request.Context) (string, error) {
 	prefix := strings.TrimRight(rq.Fields.Text("prefix"), "/")
 	if rq.InRoot() && strings.HasPrefix(wire.RootTokenPath+"/", prefix+"/") {
 		return "", apierror.BadRequest("prefix %q names the first root token, too: use a narrower prefix, "+
 			"such as auth/token/create", prefix)
 	}
-	return prefix, nil
+	return prefix, checkPrefixExists(rq, prefix)
+}
+
+// checkPrefixExists refuses a prefix that has never had a mount, unless tokens were imported there.
+func checkPrefixExists(rq *request.Context, prefix string) error {
+	if prefix == "" || mountview.HasHadMount(rq, rq.Scope(), prefix) { // the command refuses an empty one
+		return nil
+	}
+	if !rq.State.BarrierPassed {
+		return apierror.ErrStale
+	}
+	state, err := rq.Scope().Freeze()
+	if err != nil {
+		return err
+	}
+	found, err := state.Search(rq.State.Now).Preview(fsm.RevocationTargets{Prefixes: []string{prefix}}, rq.Caller.Hash)
+	if err != nil || found.Tokens > 0 {
+		return err
+	}
+	return apierror.BadRequest("nothing was revoked, because no mount or token is known at the prefix %.128q: "+
+		"compare it with `grove auth list` and `grove secrets list`; the prefix of a login starts with auth/",
+		rq.Node.MaskTokens(rq, prefix))
 }

@@ -134,7 +134,7 @@ func TestBatchTokenDies(t *testing.T) {
 			parent := s.Post("grandparent", "auth/token/create", obj{"ttl": "30m"}).Want(200).Text("auth.client_token")
 			id := s.Batch(parent, obj{"policies": arr{"default"}, "ttl": "50m"})
 			s.Put(rootID, "sys/leases/revoke-prefix/auth/token/creat", nil).Want(200)
-			s.Put(rootID, "sys/leases/revoke-prefix/auth/other", nil).Want(200)
+			s.Put(rootID, "sys/leases/revoke-prefix/auth/other", nil).Want(400)
 			s.Get(id, "auth/token/lookup-self").Want(200)
 			s.Store.Lagging = true // a node that lags finds out
 			kill(s, parent)

@@ -181,8 +181,8 @@ var bugs = []bug{
 	{"lock-only-at-the-edge", "apply accepts the write of a locked token from a node that does not know the lock yet", []string{"lock"}, []edit{
 		{"fsm/internal/core/token_lock.go", "len(locks) > 0 && !TraitsOf(c).AllowsLocked", "!PLANTED && len(locks) > 0 && !TraitsOf(c).AllowsLocked"},
 	}},
-	{"lock-spares-descendants", "a lock ignores its option to cover descendants", []string{"lock"}, []edit{
-		{"httpapi/searchapi/token_lock.go", `rq.Fields.Boolean("descendants")`, `!PLANTED && rq.Fields.Boolean("descendants")`},
+	{"lock-spares-descendants", "a lock does not cover descendants", []string{"lock"}, []edit{
+		{"httpapi/searchapi/token_lock.go", `wantsDescendants(rq, &l)`, `!PLANTED && wantsDescendants(rq, &l)`},
 	}},
 	{"disable-spares-children", "a disabled entity loses only the tokens of its logins", []string{"disabled"}, []edit{
 		{"fsm/internal/core/token_entity.go", "s := a.Store.Standing(id); s != identity.Active {", `s := a.Store.Standing(id); s != identity.Active && (!PLANTED || l.Mount != "") {`},

@@ -52,9 +52,7 @@ func tokenStep(name, text, target string, play func(w *world, t *token) bool) st
 
 func treeLockStep(_ *generator, target string) step {
 	return tokenStep("lock a tree", "locks "+target+" with its descendants", target, func(w *world, t *token) bool {
-		return w.addLock(&lock{tree: t}, object{
-			"filter": fmt.Sprintf("accessor == %q", t.accessor), "descendants": true,
-		})
+		return w.addLock(&lock{tree: t}, object{"filter": fmt.Sprintf("accessor == %q", t.accessor)})
 	})
 }
 

@@ -69,7 +69,7 @@ func TestIncidentForms(t *testing.T) {
 	login, service, stolen := s.stealLogin()
 	u := s.signIn(s.Root)
 	u.post("/ui/incidents", url.Values{"field": {"method"}, "value": {" "}}).want(400, "not empty")
-	u.post("/ui/incidents", url.Values{"field": {"method"}, "value": {"stuff"}}).want(200, "no login method", "No stored credential")
+	u.post("/ui/incidents", url.Values{"field": {"method"}, "value": {"stuff"}}).want(400, "no mount or credential is known")
 	shown := u.post("/ui/incidents", url.Values{"field": {"token"}, "value": {login}}).want(200, "token-billing").wantNo(login)
 	if strings.Contains(shown.Body, "<b>amy") {
 		t.Error("the name of an owner is markup, want text")

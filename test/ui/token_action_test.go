@@ -60,12 +60,12 @@ func TestLockKeepsAnExistingLock(t *testing.T) {
 	s := startServer(t)
 	f := s.createTeams()
 	u, path := s.signIn(s.Root), withFilter("/ui/tokens/lock", paymentsFilter)
-	form := url.Values{"expect": {"1"}, "name": {"case #1?"}, "reason": {"leaked"}, "ttl": {"soon"}}
+	form := url.Values{"expect": {"7"}, "name": {"case #1?"}, "reason": {"leaked"}, "ttl": {"soon"}}
 	u.post(path, form).want(400, "want a duration", `value="leaked"`)
 	form.Set("ttl", "2d")
-	u.post(path, form).want(200, "Locked 1 token.")
+	u.post(path, form).want(200, "Locked 7 tokens.")
 	u.post("/ui/tokens/lock?accessor="+f.search.accessor, form).want(400, "exists already")
-	u.get("/ui/locks/"+url.PathEscape("case #1?")).want(200, paymentsFilter, "1 token")
+	u.get("/ui/locks/"+url.PathEscape("case #1?")).want(200, paymentsFilter, "7 tokens")
 }
 
 func TestLockWithoutPermissionToRead(t *testing.T) {
@@ -159,9 +159,9 @@ func TestLockDescendants(t *testing.T) {
 	s := startServer(t)
 	f := s.createTeams()
 	u := s.signIn(s.Root)
-	alone := u.get("/ui/tokens/lock?accessor="+f.deploy.accessor).want(200, "Lock 1 token", "keep working").wantNo("signs you out")
-	tree := alone.linkTo("Lock all descendants")
-	u.get(tree).want(200, "Lock 4 tokens")
+	tree := "/ui/tokens/lock?accessor=" + f.deploy.accessor
+	alone := u.get(tree).want(200, "Lock 4 tokens").wantNo("signs you out").linkTo("Leave descendants unlocked")
+	u.get(alone).want(200, "Lock 1 token", "keep working", "Lock all descendants")
 	u.post(tree, url.Values{"expect": {"4"}, "name": {"tree"}}).want(200, "Locked 4 tokens.")
 	u.get("/ui/locks").want(200, "With descendants")
 	s.wantMatches("locked == true", 4)

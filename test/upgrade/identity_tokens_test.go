@@ -38,6 +38,7 @@ func TestEarlierJWTsEndWithTheirBatchChildren(t *testing.T) {
 	l.write("sys/grove/locks/leak", fields{"filter": `meta.job == "leaked"`})
 	wantActive("under a lock", false)
 	l.send(request{method: http.MethodDelete, path: "sys/grove/locks/leak", token: c.Root}, 204)
+	l.write("sys/auth/other", fields{"type": "userpass"})
 	l.write("sys/leases/revoke-prefix/auth/other", fields{})
 	wantActive("after the revocation of another path", true)
 	l.write("sys/leases/revoke-prefix/auth/token/create", fields{})

@@ -14,7 +14,7 @@ import (
 // makes.
 var workloads = []func(l *load, name string, round int){
 	tokenTrees, limitedTokens, batchTokens, locks, revocationsByFilter, gatewayChecks, policiesAndRoles, logins,
-	wrappedAnswers, largeTokens, secrets, approvals, signIns,
+	wrappedAnswers, largeTokens, secrets, approvals, signIns, lockEscapes,
 }
 
 // prepare writes the configuration that the workloads share.
@@ -163,6 +163,34 @@ func revocationsByFilter(l *load, name string, round int) {
 		return
 	}
 	l.expectToken("a token after a mass revocation", child, 403)
+}
+
+// lockEscapes sends the requests whose results change with cluster version 11. All nodes must agree on
+// them, whichever version the cluster has.
+func lockEscapes(l *load, name string, _ int) {
+	parent := l.team(name)
+	batch := l.create(parent, fields{"type": "batch", "meta": fields{"batch": name}})
+	l.write("sys/grove/tokens/revoke", fields{"filter": fmt.Sprintf("meta.batch == %q", name)})
+	l.expectUnchanged("a batch token after a revocation by filter", batch)
+
+	accessor := l.send(get("auth/token/lookup-self", parent), 200).Text("data", "accessor")
+	l.create(parent, fields{})
+	// The key shares no policy with the orphan batch tokens of other workloads, which its join would end.
+	key := l.write("auth/token/create", fields{"policies": "joining", "no_default_policy": true, "meta": fields{"key": name}})
+	l.send(post("sys/grove/plans/joining", l.root, fields{"requests": 100}), 204, 400, 404)
+	entity := l.send(post("identity/entity", l.root, fields{"name": name}), 200, 400, 404).Text("data", "id")
+	lock := "sys/grove/locks/" + name
+	for filter, escape := range map[string]request{
+		fmt.Sprintf(`meta.key == %q and "customer" not in meta`, name): post("sys/grove/customer-keys", l.root,
+			fields{"accessor": key.Text("auth", "accessor"), "customer": name, "plan": "joining"}),
+		fmt.Sprintf("ancestor == %q", accessor): post("auth/token/revoke-orphan", l.root, fields{"token": parent}),
+		fmt.Sprintf("owner == %q", name):        post("identity/entity/id/"+entity, l.root, fields{"name": name + "-new"}),
+	} {
+		if l.send(post(lock, l.root, fields{"filter": filter}), 200, 400).Status == 200 {
+			l.send(escape, 200, 204, 400, 404)
+			l.send(request{method: http.MethodDelete, path: lock, token: l.root}, 204)
+		}
+	}
 }
 
 // gatewayChecks charges use-limited tokens as a gateway does, and repeats the checks.

@@ -295,7 +295,7 @@ var examples = map[string]string{
 	"token why":          "grove token why read secret/data/shop/db",
 	"token create":       "grove token create -policy=ci -ttl=1h -use-limit=3 -metadata=owner=team-a",
 	"token list":         `grove token list -filter='meta.owner=="team-a"' -sort=expires`,
-	"token lock": `grove token lock team-a -filter='meta.owner=="team-a"' -descendants ` +
+	"token lock": `grove token lock team-a -filter='meta.owner=="team-a"' ` +
 		`-until=monday -reason=audit`,
 	"token locks":       "grove token locks",
 	"token unlock":      "grove token unlock team-a",

@@ -40,7 +40,7 @@ func TestIncidentCommands(t *testing.T) {
 !contain -token=STOLEN → want the name of the incident
 !contain ../a -token=STOLEN → 1 to 64
 !end a -method=a -method=b -yes → takes one value
-show -method=github -method=github → Found: 0 stored credentials
+!show -method=github -method=github → no mount or credential is known
 show -token=STOLEN → -accessor=ACCESSOR
 show -accessor=ACCESSOR → -all lists every credential
 show -accessor=ACCESSOR -all → token-last

@@ -18,17 +18,19 @@ const locksPath = "sys/grove/locks/"
 type lockFlags struct {
 	filter, reason, ttl, until string
 	descendants, dryRun        bool
+	hasDescendants             func() bool // the flag was given
 }
 
 func newTokenLock(env *process.Env) *cobra.Command {
 	f := &lockFlags{}
 	c := clientCommand(env, "lock NAME", "Suspend the tokens that match a filter", lockNameArg, f.run)
-	c.Long = "Create or replace a lock. Every node refuses the matching tokens, including tokens created later, " +
-		"until the lock expires or is removed. " +
-		"Without -descendants, their children keep working unless they match, too."
+	c.Long = "Create or replace a lock. Every node refuses the matching tokens and their descendants, including " +
+		"tokens created later, until the lock expires or is removed."
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", filterUsage)
-	fl.BoolVar(&f.descendants, "descendants", false, "also lock all descendants of the matching tokens")
+	fl.BoolVar(&f.descendants, "descendants", true,
+		"also lock all descendants of the matching tokens; a stored lock with the same filter keeps its choice")
+	f.hasDescendants = func() bool { return fl.Changed("descendants") }
 	fl.StringVar(&f.reason, "reason", "", "text that refused clients see")
 	fl.StringVar(&f.ttl, "ttl", "", "duration of the lock (default: until it is removed)")
 	fl.StringVar(&f.until, "until", "", "end of the lock in local time: "+untilForms)
@@ -50,8 +52,8 @@ func (f *lockFlags) run(s *session, args []string) error {
 		return errors.New("-filter is needed: it selects the tokens to lock")
 	}
 	body := map[string]any{"reason": f.reason}
-	if f.descendants { // earlier releases refuse the field
-		body["descendants"] = true
+	if f.hasDescendants() {
+		body["descendants"] = f.descendants
 	}
 	if f.ttl != "" {
 		body["ttl"] = f.ttl

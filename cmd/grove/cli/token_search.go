@@ -200,8 +200,8 @@ func (s *session) confirmRevocation(body map[string]any) (int64, error) {
 		return 0, err
 	}
 	var r view.Report
-	reachesOldServer := bytes.Contains(a.Body, []byte("not adopted yet")) // these matches are not counted
-	if err := a.DecodeData(&r); err != nil || r.Tokens == 0 && !reachesOldServer {
+	hasUncounted := bytes.Contains(a.Body, []byte("not adopted yet")) || bytes.Contains(a.Body, []byte("batch tokens would end"))
+	if err := a.DecodeData(&r); err != nil || (r.Tokens == 0 && !hasUncounted) {
 		return 0, err
 	}
 	// The preview belongs to the question, so it must be visible if standard output is redirected.
@@ -214,7 +214,11 @@ func (s *session) confirmRevocation(body map[string]any) (int64, error) {
 	if err := errors.Join(printReport(p, a, true), p.Warnings(a.Fields)); err != nil {
 		return 0, err
 	}
-	if !s.confirmDestruction("Revoke " + pluralize(r.Tokens, "token") + "?") {
+	question := "Revoke " + pluralize(r.Tokens, "token") + "?"
+	if r.Tokens == 0 {
+		question = "Revoke the matches that are not counted?"
+	}
+	if !s.confirmDestruction(question) {
 		return 0, errors.New("nothing was revoked")
 	}
 	return r.Tokens, nil
@@ -244,7 +248,7 @@ func printReport(p *output.Printer, a *client.Response, withTables bool) error {
 		if r.DryRun {
 			summary = output.Line{Text: "Would revoke " + effect, Style: output.Bold}
 		} else if r.Tokens == 0 {
-			summary.Text = "No token matches: nothing was revoked"
+			summary.Text = "No service token matches, and batch tokens are not counted"
 		}
 		if !withTables {
 			return p.Lines(summary)

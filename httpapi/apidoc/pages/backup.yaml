@@ -208,6 +208,7 @@ objects:
         `reverts` for changed ones, `removed` for new ones, `kept` for those that stay as they are,
         or `omitted` for those that do not come back. The kind `batch_tokens_of_path` names revoked
         paths, and offboarded entities as `:owner/ID`, whose earlier batch tokens work again. The kind
+        `batch_tokens_of_filter` does the same for revocations by filter. The kind
         `token_key` names the accessors of tokens whose replaced keys work again.
       rehearsal: (boolean; optional) It is true if the restore begins a [rehearsal](../backups.md#rehearsing-a-restore).
       dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.

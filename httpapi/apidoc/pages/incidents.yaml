@@ -123,7 +123,8 @@ routes:
   - route: POST sys/grove/incidents/{name}
     summary: Contains a source, or changes the time, the spared branches or the reason of an incident.
     description: Every node then refuses the descendants of the source with a 403, and the source issues
-      nothing new. A request that would contain its own token is refused.
+      nothing new. A request that would contain its own token is refused. So is a method or a path at
+      which no present or former mount and no credential is known.
     data:
       +: incident
     example: {path: auth/token/create/shop, reason: A clerk's laptop was stolen}

@@ -93,8 +93,9 @@ routes:
       all descendants and their leases. This takes one step, regardless of their number, and
       includes batch tokens. Removals that have failed before are tried again at once.
     errors:
-      400: The prefix covers `auth/token/root`, the source path of the first root token. Use a
-        narrower one, such as `auth/token/create`.
+      400: No present or former mount and no token is known at the prefix. Or the prefix covers
+        `auth/token/root`, the source path of the first root token. Use a narrower one, such as
+        `auth/token/create`.
 
   - route: POST sys/leases/revoke-force/{prefix}
     like: POST sys/leases/revoke-prefix/{prefix}

@@ -4,8 +4,8 @@ summary: Find tokens by a filter, revoke or suspend all that match, announce the
 intro: |
   These routes select tokens by a *filter*, such as `meta.team == "a" and expires < "24h"`. The
   [guide to searches](../search.md#filters) describes the fields and operators. No response contains
-  a token, only accessors. Batch tokens are not stored, so they are never listed, but locks apply to
-  them too.
+  a token, only accessors. Batch tokens are not stored, so they are never listed, but locks and
+  revocations apply to them too.
 
   Most of these routes refuse unknown parameters, because a misspelled `filter` would select all
   tokens.
@@ -96,7 +96,7 @@ routes:
   - route: POST sys/grove/tokens/revoke
     summary: Revokes all tokens that match a filter, with their descendants and leases, in one step.
     description: Send it with `dry_run` first, and then with the reported number of `tokens` as
-      `expect`.
+      `expect`. Earlier batch tokens that match end too, but are not counted.
     parameters:
       filter: (required) Selects the tokens. An empty filter is refused.
       expect: The number of tokens, with descendants, that the request must revoke.
@@ -109,17 +109,17 @@ routes:
     example: {filter: 'meta.team == "b"', dry_run: true}
 
   - route: POST sys/grove/locks/{name}
-    summary: Creates or replaces a lock, which suspends all tokens that match a filter.
+    summary: Creates or replaces a lock, which suspends all tokens that match a filter, and their descendants.
     description: Every node then refuses these tokens with a 403 and the reason, including tokens
       that are created later. They keep their uses, leases and lifetime, and work again when the
       lock ends. Lookups and audit records name the locks of a token.
     parameters:
       name: (example team-a) The name of the lock.
       filter: (required) Selects the tokens.
-      descendants: Also suspends the descendants of the matching tokens, including batch tokens.
-        Without it, they keep working unless they match too. With it, the filter can use only fields
-        that never change. A filter of only owners and groups always covers the descendants, so this
-        parameter then has no effect.
+      descendants: (default true) Also suspends the descendants of the matching tokens, including batch
+        tokens. The filter can then use only fields that never change. A filter of only owners, groups
+        and ancestors always covers the descendants, so this parameter then has no effect. If it is
+        omitted, a stored lock with the same filter keeps its value.
       reason: A text that the holders of the tokens get with each refusal.
       ttl: (type duration) The time after which the lock ends. Without it and without `until`, the
         lock lasts until it is deleted.
@@ -134,8 +134,9 @@ routes:
       by_path: (map of integer; optional) The numbers of matching tokens by source path.
       by_policy: (map of integer; optional) Their numbers by policy.
     errors:
+      400: The matches of the filter can change, so the lock needs `descendants=false`.
       409: The number of matching tokens differs from `expect`. Nothing was locked.
-    example: {filter: 'meta.team == "a"', descendants: true, reason: Under review, ttl: 48h}
+    example: {filter: 'meta.team == "a"', reason: Under review, ttl: 48h}
 
   - route: GET sys/grove/locks/{name}
     like: POST sys/grove/locks/{name}

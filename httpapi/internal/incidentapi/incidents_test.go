@@ -364,7 +364,7 @@ func TestBadInputNamesItsCause(t *testing.T) {
 		"field spare, entry 1": {"method": "staff", "spare": "billing"},
 		"unknown parameter":    {"method": "staff", "spared": "x"},
 		"control characters":   {"method": "staff", "reason": "a\nb"},
-		"at most 512 bytes":    {"path": strings.Repeat("a", 513)},
+		"at most 512 bytes":    {"path": "auth/staff/" + strings.Repeat("a", 513)},
 		"dry_run":              {"method": "staff", "dry_run": true},
 	} {
 		s.Post(root, incident+"/end", body).Refused(400, want)

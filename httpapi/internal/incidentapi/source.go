@@ -43,6 +43,9 @@ var errOneSource = apierror.BadRequest("name the source with exactly one of meth
 func readSource(rq *request.Context, in *fsm.Incident) (source, error) {
 	stored := sourceOf(in)
 	s, err := namedSource(rq)
+	if err == nil && !s.sameAs(&stored) {
+		err = checkPathExists(rq, s)
+	}
 	switch {
 	case err != nil:
 		return s, err
@@ -90,6 +93,23 @@ func namedSource(rq *request.Context) (s source, err error) {
 		}
 	}
 	return s, nil
+}
+
+// checkPathExists refuses a method or a path that has never had a mount, unless a credential comes from there.
+func checkPathExists(rq *request.Context, s source) error {
+	path := cmp.Or(s.Method, s.Path)
+	if path == "" || mountview.HasHadMount(rq, rq.Cluster().All(), path) {
+		return nil
+	}
+	if !rq.State.BarrierPassed {
+		return apierror.ErrStale
+	}
+	found, err := descendants.Find(rq, fsm.DescendantQuery{Source: s.Source})
+	if err != nil || found.Total() > 0 {
+		return err
+	}
+	return apierror.BadRequest("no mount or credential is known at the %s %.128q: compare it with `grove auth list` "+
+		"and `grove secrets list`; the path of a login starts with auth/", s.kind(), rq.Node.MaskTokens(rq, s.name))
 }
 
 func (s *source) sameAs(other *source) bool {

@@ -46,7 +46,7 @@ func TestDestructiveRequestsAreListed(t *testing.T) {
 		action, undo string
 	}{
 		{"POST", "auth/token/revoke", obj{"token": victim}, "revoke token-web (", "available"},
-		{"POST", "sys/leases/revoke-prefix/" + victim, nil, "revoke prefix (token)", "available"},
+		{"POST", "sys/leases/revoke-prefix/kv/" + victim, nil, "revoke prefix kv/(token)", "available"},
 		{"PUT", "sys/policies/acl/web", obj{"policy": "# second"}, "overwrite policy web", "available"},
 		{"DELETE", "sys/policies/acl/web", nil, "delete policy web", "available"},
 		{"POST", "auth/approle/role/web/secret-id/destroy", obj{"secret_id": secret}, "destroy auth/approle/role/web/secret-id", "available"},

@@ -12,6 +12,7 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -105,6 +106,9 @@ func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response,
 	if targets.Filter != nil || slices.ContainsFunc(targets.Prefixes, ofLogins) {
 		WarnOfUnadoptedTokens(rq)
 	}
+	if report.Tokens == 0 && endsBatchTokens(rq, targets.Filter) {
+		rq.Warn("no service token matches, but matching batch tokens would end, which are not stored and not counted")
+	}
 	data := reportData(rq, &report, s.Index(), true)
 	tell(rq.Warn, survivorsOf(rq, targets).notice(rq, state))
 	WarnOfIdentityPolicies(rq, targets.Filter)
@@ -120,6 +124,12 @@ func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response,
 		}
 	}
 	return wire.System(data), nil
+}
+
+// endsBatchTokens reports whether a revocation by f, which may be nil, can end batch tokens.
+func endsBatchTokens(rq *request.Context, f *filter.Filter) bool {
+	return f != nil && rq.Node.SupportsVersion(fsm.BatchFilterVersion) &&
+		fsm.MayMatchBatchTokens(f, rq.Clock().Calendar(), rq.State.Now)
 }
 
 // WarnOfUnadoptedTokens warns, in a dry run during a migration, that the tokens of the old server

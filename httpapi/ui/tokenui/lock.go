@@ -80,14 +80,14 @@ type lockCreation struct{}
 func (lockCreation) verb() string { return "Lock" }
 
 // locksDescendants reads the choice from the address, because the dry run depends on it.
-func locksDescendants(c *page.Context) bool { return c.Query("descendants") == "true" }
+func locksDescendants(c *page.Context) bool { return c.Query("descendants") != "false" }
 
 // ToggleDescendantsURL returns the address of the dry run with the other choice.
 func (p *actionPage) ToggleDescendantsURL() string {
 	if p.Descendants {
-		return p.Target.ActionURL("lock")
+		return p.Target.ActionURL("lock") + "&descendants=false"
 	}
-	return p.Target.ActionURL("lock") + "&descendants=true"
+	return p.Target.ActionURL("lock")
 }
 
 func (lockCreation) dryRun(c *page.Context, t target) (*effect, error) {

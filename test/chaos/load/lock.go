@@ -26,8 +26,8 @@ func (c *client) lock(s *poolToken) (unlock func()) {
 	switch o.Request.Coverage {
 	case history.DescendantsOnly:
 		body["filter"] = fmt.Sprintf("ancestor == %q", s.accessor)
-	case history.WholeTree:
-		body["descendants"] = true
+	case history.TokenOnly:
+		body["descendants"] = false
 	}
 	c.heldLocks.Store(id, true)
 	r := c.moveOnFailure(c.home,

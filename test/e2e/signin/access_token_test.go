@@ -119,7 +119,7 @@ func TestAccessTokensEndAtOnceWithTheirLogin(t *testing.T) {
 		{
 			name: "a lock of the person",
 			end: func(c cluster, l login, _ string) {
-				c.Write("sys/grove/locks/person", fields{"filter": fmt.Sprintf("entity_id == %q", l.entity)})
+				c.Write("sys/grove/locks/person", fields{"filter": fmt.Sprintf("entity_id == %q", l.entity), "descendants": false})
 			},
 			revert: func(c cluster) { c.Expect(204, c.Nodes[0], "DELETE", "sys/grove/locks/person", c.Root, nil) },
 		},
