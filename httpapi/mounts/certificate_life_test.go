@@ -98,7 +98,7 @@ func TestTiedCertificateEndsWithTheLatestEndOfItsToken(t *testing.T) {
 	s.Post(cases["not renewable"].token, "pki/issue/tied", apitest.Merged(shopName, obj{"not_before": in(2)})).Refused(400, "never be valid")
 }
 
-func TestRevokedAuthorityIsNeverSilent(t *testing.T) {
+func TestRevokedAuthorityStopsIssuing(t *testing.T) {
 	t.Parallel()
 	for path, ca := range map[string]string{
 		"middle/revoke": "pki", "top/revoke": "middle", "sys/grove/certificates/revoke": "middle",
@@ -110,9 +110,69 @@ func TestRevokedAuthorityIsNeverSilent(t *testing.T) {
 			wantText(t, s.Get(rootID, "sys/grove/certificates?role=plain"), `"is_ca":false`, true)
 			wantText(t, s.Get(rootID, "sys/grove/certificates?mount=middle"), `"is_ca":false`, false)
 			wantText(t, s.Post(rootID, path, obj{"mount": "top", "serial_number": serials[ca]}), `1 in the mount \"pki/`, true)
-			wantText(t, s.Post(rootID, "pki/issue/plain", shopName), "is revoked", true)
+			csr := s.Post(rootID, "pki/intermediate/generate/internal", obj{"common_name": "a", "key_type": "ec"}).Text("data.csr")
+			for _, route := range []string{"issue/plain", "sign/plain", "sign-verbatim", "root/sign-intermediate"} {
+				s.Post(rootID, "pki/"+route, obj{"common_name": "a", "csr": csr}).Refused(400, "is revoked")
+			}
+			s.Post(rootID, "pki/root/sign-self-issued", obj{"certificate": s.Get("", "top/ca/pem").Raw}).Refused(400, "is revoked")
+			s.Get("", "pki/crl").Want(200)
 			if ca != "" {
 				wantText(t, s.Get(rootID, "sys/grove/certificates?is_issuer=true&mount="+ca), `"revocation_time":null`, false)
+			}
+		})
+	}
+}
+
+func TestRevocationOfAnAuthorityCrossesNamespaces(t *testing.T) {
+	t.Parallel()
+	const top, middle, bottom, stranger = "pki", "red/pki", "blue/pki", "red/dev/pki"
+	signAgain := func(s *apitest.Server, csr string) {
+		signed := s.Post(rootID, top+"/root/sign-intermediate", obj{"csr": csr, "common_name": middle}).Want(200)
+		s.Post(rootID, middle+"/intermediate/set-signed", obj{"certificate": signed.Text("data.certificate")}).Want(200)
+	}
+	for name, tc := range map[string]struct {
+		by, revoked        string
+		disables, reissues bool
+		issues             bool
+	}{
+		"by its parent":                    {by: middle, revoked: bottom},
+		"its parent by the root":           {by: top, revoked: middle},
+		"by a mount that is then disabled": {by: top, revoked: middle, disables: true},
+		"its parent, which is reissued":    {by: top, revoked: middle, reissues: true, issues: true},
+		"by a mount without the key":       {by: stranger, revoked: bottom, issues: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := apitest.NewServer(t, apitest.AllEngines)
+			s.RaiseClusterVersion()
+			addNamespaces(s)
+			s.Post(rootID, "sys/namespaces/blue", nil).Want(200)
+			for _, in := range []string{"", "red/", "blue/", "red/dev/"} {
+				s.Post(rootID, in+"sys/mounts/pki", obj{"type": "pki"}).Want(204)
+			}
+			s.Post(rootID, top+"/root/generate/internal", obj{"common_name": "top", "key_type": "ec"}).Want(200)
+			csrs, certificates, parent := map[string]string{}, map[string]string{}, top
+			for _, mount := range []string{middle, bottom} {
+				csrs[mount] = s.Post(rootID, mount+"/intermediate/generate/internal", obj{"key_type": "ec"}).Text("data.csr")
+				signed := s.Post(rootID, parent+"/root/sign-intermediate", obj{"csr": csrs[mount], "common_name": mount}).Want(200)
+				certificates[mount], parent = signed.Text("data.certificate"), mount
+				s.Post(rootID, mount+"/intermediate/set-signed", obj{"certificate": certificates[mount]}).Want(200)
+			}
+			s.Post(rootID, stranger+"/issuers/import/cert", obj{"pem_bundle": certificates[middle]}).Want(200)
+			s.Post(rootID, bottom+"/roles/r", obj{"allow_any_name": true, "key_type": "ec", "ttl": "1h"}).Want(200)
+			s.Post(rootID, bottom+"/issue/r", shopName).Want(200)
+
+			s.Post(rootID, tc.by+"/revoke", obj{"certificate": certificates[tc.revoked]}).Want(200)
+			if tc.disables {
+				s.Delete(rootID, "sys/mounts/pki").Want(204)
+			}
+			if tc.reissues {
+				signAgain(s, csrs[middle])
+			}
+			r := s.Post(rootID, bottom+"/issue/r", shopName)
+			if tc.issues {
+				r.Want(200)
+			} else if r.Refused(400, "is revoked"); strings.Contains(r.Raw, middle) {
+				t.Errorf("got %s, which names the authority of another namespace", r.Raw)
 			}
 		})
 	}

@@ -23,7 +23,7 @@ var crossings = map[string]string{
 	"httpapi/internal/authority/dependents.go":          "an authority may have signed one in another namespace",
 	"httpapi/internal/enginecall/call.go":               "the holder of a lease may belong to a namespace above",
 	"httpapi/internal/enginecall/caller_end.go":         "the ancestors of a caller, and the owner of a lease, may belong to namespaces above",
-	"httpapi/internal/enginecall/client_certificate.go": "the revocation of a certificate holds at every login",
+	"httpapi/internal/enginecall/client_certificate.go": "the revocation of a certificate holds at every login and every issuer",
 	"httpapi/internal/holderwalk/walk.go":               "a review follows its path into the namespaces below",
 	"httpapi/internal/incidentapi/source.go":            "root names a token of any namespace as a source",
 	"httpapi/internal/reviewapi/question.go":            "it finds the route of a path in a namespace below",

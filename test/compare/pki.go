@@ -105,7 +105,7 @@ func (t *trial) withDates(part string, defaults object) object {
 func (t *trial) writePKIRole() (string, bool) {
 	name := t.newName()
 	return name, t.step("pki role", post("pki/roles/"+name, t.withDates("role", object{
-		"key_type": "ec", "allowed_domains": "example.com", "allow_subdomains": true,
+		"key_type": "ec", "allowed_domains": "example.com", "allow_subdomains": true, "allow_ip_sans": true,
 		"allowed_uri_sans": "*", "allowed_other_sans": "*", "allowed_serial_numbers": "*", "allowed_user_ids": "*",
 	}))).accepted()
 }

@@ -81,7 +81,8 @@ func TestRevocationWithoutEffectFails(t *testing.T) {
 	server := httptest.NewServer(s.Handler)
 	defer server.Close()
 	vars := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": apitest.RootID}
-	for serial, status := range map[string]int{serial: 400, strings.Repeat("12", 20): 200} {
+	forgotten := serial[:len("41:a3:00:00:00:00")] + strings.Repeat(":12", 14) // has the time of the root
+	for serial, status := range map[string]int{serial: 400, strings.Repeat("12", 20): 400, forgotten: 200} {
 		s.Post(apitest.RootID, "pki/revoke", apitest.Obj{"serial_number": serial}).Want(status)
 		for _, format := range []string{"-format=table", "-format=json"} {
 			if r := runCLI(t.Context(), vars, "", "write", format, "pki/revoke", "serial_number="+serial); r.code != 2 || r.out != "" {

@@ -1,7 +1,7 @@
 // Package certlife tells the PKI and SSH engines what ends a certificate before its date: the end of its
 // token, or that of an authority.
 //
-// Contract: the answers come from the local replica and cause no conflict. They only shorten
+// Contract: the answers come from the local replica and cause no conflict. They only shorten or refuse
 // certificates and add warnings, so an engine also works on a table that cannot give them.
 package certlife
 
@@ -18,7 +18,8 @@ import (
 type cluster interface {
 	CallerEnd() token.Instant
 	Dependents(issuers []string) string
-	MountsWith(engine.Serial) []*engine.Request
+	HasSerialInAnyMount(engine.Serial) bool
+	StatusOf(c engine.CertificateRef, signedBy func(mount *engine.Request, issuer string)) (revoked bool)
 }
 
 // FitIntoToken returns the end of a tied certificate, which is no later than the latest possible end
@@ -49,12 +50,28 @@ func MarkTied(rs *engine.Response, tied bool) {
 	}
 }
 
-// MountsWith returns a request for reading each mount of the same type that stores a serial number.
-func MountsWith(rq *engine.Request, serial engine.Serial) []*engine.Request {
+// HasSerialInAnyMount reports whether a mount of the same type stores a serial number.
+func HasSerialInAnyMount(rq *engine.Request, serial engine.Serial) bool {
+	c, ok := rq.Certificates.CertificateTable.(cluster)
+	return ok && c.HasSerialInAnyMount(serial)
+}
+
+// Signer is a mount that has stored a certificate while it had the key of its issuer.
+type Signer struct {
+	// Request reads the mount. That may belong to any namespace, so no response may show its content.
+	Request *engine.Request
+	Issuer  string // as in engine.Certificate
+}
+
+// StatusOf reports whether a mount of any namespace has revoked an X.509 certificate, with the key of
+// the certificate or of its issuer. It also returns the signers of a certificate that is not revoked.
+func StatusOf(rq *engine.Request, ref engine.CertificateRef) (revoked bool, signers []Signer) {
 	if c, ok := rq.Certificates.CertificateTable.(cluster); ok {
-		return c.MountsWith(serial)
+		revoked = c.StatusOf(ref, func(mount *engine.Request, issuer string) {
+			signers = append(signers, Signer{mount, issuer})
+		})
 	}
-	return nil
+	return revoked, signers
 }
 
 // Issuers names the unrevoked issuers of a mount as engine.Certificate.Issuer does.

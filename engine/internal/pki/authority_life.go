@@ -1,7 +1,6 @@
 package pki
 
 import (
-	"bytes"
 	"crypto/x509"
 	"slices"
 
@@ -64,44 +63,6 @@ func (a *authority) workingIssuers() (working certlife.Issuers) {
 		}
 	}
 	return working
-}
-
-// warnOfRevokedChain warns if any mount has revoked the issuer of a draft or a CA above it. A refusal
-// would also stop the clients that check no revocations, before the mount has a new issuer.
-func (e *Engine) warnOfRevokedChain(rq *engine.Request, d *draft) {
-	if i := e.revokedAncestor(rq, d.authority, d.issuer, map[signerID]bool{}); i != nil {
-		d.warn("The CA %.100q in the chain of this certificate is revoked, so clients that check revocations "+
-			"refuse the certificate. The mount needs a new issuer.", i.cert.Subject)
-	}
-}
-
-// revokedAncestor returns the issuer i of a, or a CA above it, if that is revoked. below are the
-// signers that have led to i.
-func (e *Engine) revokedAncestor(rq *engine.Request, a *authority, i *issuer, below map[signerID]bool) *issuer {
-	if i == nil || i.RevokedAt != 0 {
-		return i
-	}
-	if i.isRoot() || below[i.signer] {
-		return nil
-	}
-	serial, parent := engine.SerialOf(i.cert.SerialNumber), a.issuerFor(i.SignedBy)
-	for _, other := range certlife.MountsWith(rq, serial) {
-		stored, _ := other.Certificates.Find(serial)
-		if !bytes.Equal(stored.Bytes, i.DER) {
-			continue
-		}
-		if stored.RevokedAt != 0 {
-			return i
-		}
-		// The mount that has signed the certificate knows more about the parent than a copy of its chain.
-		if signing, err := e.authority(other); err == nil {
-			if p := signing.issuerFor(signerID(stored.Issuer)); p != nil && p.key != nil {
-				a, parent = signing, p
-			}
-		}
-	}
-	below[i.signer] = true
-	return e.revokedAncestor(rq, a, parent, below)
 }
 
 // issuerFor returns the newest issuer of a signer, preferring those that are not revoked, or nil.

@@ -158,8 +158,32 @@ func TestRevokingAMistakenSerialFails(t *testing.T) {
 	for end := 1; end < len(serial); end++ {
 		m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": serial[:end]})
 	}
+	for at := range serial {
+		if serial[at] == ':' {
+			continue
+		}
+		other := "1"
+		if serial[at] == '1' {
+			other = "2"
+		}
+		for _, digits := range []string{other, "", other + serial[at:at+1]} {
+			m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": serial[:at] + digits + serial[at+1:]})
+		}
+	}
+	for _, invented := range []string{"12", "40", "7f"} {
+		m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": strings.Repeat(invented, 20)})
+	}
 	m.Must(engine.Delete, "root", nil)
 	m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": strings.Repeat("12", 20)})
+}
+
+func TestRevokingAnUnknownSerialOfAnImportedIssuerSucceeds(t *testing.T) {
+	m := newMount(t)
+	root := m.Write("root/generate/exported", values{"common_name": "Old", "key_type": "ec", "format": "pem_bundle", "ttl": 20 * time.Hour})
+	m.Must(engine.Delete, "root", nil)
+	m.Now = m.Now.Add(time.Hour)
+	m.Write("config/ca", values{"pem_bundle": root["certificate"]})
+	m.wantWarning("expired", "revoke", values{"serial_number": strings.Repeat("12", 20)})
 }
 
 func TestUnknownKeyUsagesStillRestrict(t *testing.T) {

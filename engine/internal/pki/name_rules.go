@@ -339,7 +339,11 @@ func (r *nameRules) allowIPs(ips []netip.Addr) error {
 	}
 	for _, ip := range ips {
 		inBlock := slices.ContainsFunc(blocks, func(block netip.Prefix) bool { return block.Contains(ip) })
-		if !r.IPs || (len(blocks) > 0 && !inBlock) {
+		switch {
+		case !r.IPs:
+			return engine.Invalid("IP address %s not allowed by this role: it needs allow_ip_sans=true, "+
+				"which allowed_ip_sans_cidr can limit to some networks", ip)
+		case len(blocks) > 0 && !inBlock:
 			return notAllowed("IP address", ip.String())
 		}
 	}

@@ -223,3 +223,35 @@ func FuzzCSRNames(f *testing.F) {
 		}
 	})
 }
+
+func TestRoleAllowsIPAddressesOnlyIfItSaysSo(t *testing.T) {
+	for name, tc := range map[string]struct {
+		writes []values
+		want   bool
+	}{
+		"one domain":               {[]values{nil}, false},
+		"asked for":                {[]values{{"allow_ip_sans": true}}, true},
+		"networks":                 {[]values{{"allowed_ip_sans_cidr": list{"10.0.0.0/8"}}}, true},
+		"any name":                 {[]values{{"allow_any_name": true}}, true},
+		"any name, but no address": {[]values{{"allow_any_name": true, "allow_ip_sans": false}}, false},
+		"a rewrite keeps true":     {[]values{{"allow_ip_sans": true}, nil}, true},
+		"a rewrite keeps false":    {[]values{nil, {"allow_any_name": true}}, false},
+		"a rewrite sets false":     {[]values{{"allow_ip_sans": true}, {"allow_ip_sans": false}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMount(t)
+			for _, fields := range tc.writes {
+				m.setRole(with(values{"allowed_domains": list{"example.com"}, "allow_bare_domains": true}, fields))
+			}
+			csr := csrOf(x509.CertificateRequest{IPAddresses: []net.IP{{10, 0, 0, 1}}})
+			for path, v := range map[string]values{"issue/r": {"ip_sans": list{"10.0.0.1"}}, "sign/r": {"csr": csr}} {
+				v["common_name"] = "example.com"
+				if tc.want {
+					m.Write(path, v)
+				} else {
+					m.Refused(fsm.Invalid, "allow_ip_sans=true", engine.Write, path, v)
+				}
+			}
+		})
+	}
+}

@@ -466,7 +466,7 @@ routes:
       serial_number: The serial number of a stored certificate.
       certificate: The certificate in PEM, in place of `serial_number`. It need not be stored.
     response: For an expired certificate, the response has only a warning. The same applies to an unknown
-      serial number of 17 to 20 bytes, unless Grove can tell that it is no expired certificate of this mount.
+      serial number that this mount can have issued, unless it resembles a stored one.
     data:
       state: (string) Always `revoked`.
       revocation_time: (integer) The time of the first revocation in Unix seconds.

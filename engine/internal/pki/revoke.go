@@ -4,11 +4,8 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
-	"math/big"
-	"slices"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/engine/internal/certlife"
 	"github.com/tokengrove/grove/internal/certparse"
 )
 
@@ -97,28 +94,6 @@ func (a *authority) certificateToRevoke(rq *engine.Request) (*x509.Certificate, 
 	}
 	c, err := certparse.Certificate(stored.Bytes)
 	return c, signerID(stored.Issuer), err
-}
-
-// mayHaveExpired reports whether an unknown serial number can be that of an expired certificate of the
-// mount. Vault's numbers are random, so some are shorter than storedSerialBytes.
-func (a *authority) mayHaveExpired(rq *engine.Request, serial engine.Serial) bool {
-	hasSerial := func(i *issuer) bool { return engine.SerialOf(i.cert.SerialNumber) == serial && !isExpired(rq, i.cert) }
-	return len(serial) > unstoredSerialBytes && len(serial) <= storedSerialBytes &&
-		len(a.Issuers) > 0 && !slices.ContainsFunc(a.Issuers, hasSerial) &&
-		!isTruncated(rq, serial) && len(certlife.MountsWith(rq, serial)) == 0
-}
-
-// isTruncated reports whether a stored serial number starts with the hexadecimal digits of serial.
-func isTruncated(rq *engine.Request, serial engine.Serial) bool {
-	start := serial.Int()
-	for lost := uint(4); start.BitLen()+int(lost) <= 8*storedSerialBytes; lost += 4 {
-		before := new(big.Int).Sub(new(big.Int).Lsh(start, lost), big.NewInt(1))
-		next := rq.Certificates.Serials(engine.SerialOf(before), 1)
-		if len(next) > 0 && new(big.Int).Rsh(next[0].Int(), lost).Cmp(start) == 0 {
-			return true
-		}
-	}
-	return false
 }
 
 func checkPossession(ctx context.Context, rq *engine.Request, c *x509.Certificate) error {

@@ -67,15 +67,24 @@ func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error)
 
 func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	entry, r := rolePrefix+rq.Text("name"), &role{}
-	if found, err := rq.Storage.Load(entry, r); err != nil || !found && rq.Op == engine.Patch {
+	found, err := rq.Storage.Load(entry, r)
+	if err != nil || (!found && rq.Op == engine.Patch) {
 		return nil, cmp.Or(err, engine.Missing("unknown role: %s", rq.Text("name")))
 	}
-	tied := r.RevokeWithToken
+	tied, allowedIPs := r.RevokeWithToken, r.IPs
 	if err := update(r, roleSchema, rq); err != nil {
 		return nil, err
 	}
 	if rq.Op == engine.Write && !rq.Has("revoke_with_token") { // Vault's clients do not know the field
 		r.RevokeWithToken = tied
+	}
+	sent, inBody := rq.Client.Sent["allow_ip_sans"]
+	resetsIPs := rq.Op == engine.Patch && inBody && sent == nil
+	switch {
+	case resetsIPs, !found && !rq.Has("allow_ip_sans"):
+		r.IPs = r.AnyName || len(r.IPBlocks) > 0
+	case !rq.Has("allow_ip_sans"):
+		r.IPs = allowedIPs
 	}
 	warnings, err := r.check()
 	if err != nil {

@@ -24,7 +24,9 @@ var roleSchema = &engine.Schema{
 		{Name: "allow_wildcard_certificates", Kind: engine.Boolean, Default: "true",
 			Help: "Allows names such as *.example.com, if the other fields allow them."},
 		{Name: "allow_localhost", Kind: engine.Boolean, Default: "true", Help: "Allows localhost and localdomain."},
-		{Name: "allow_ip_sans", Kind: engine.Boolean, Default: "true", Help: "Allows IP addresses."},
+		{Name: "allow_ip_sans", Kind: engine.Boolean,
+			Help: "Allows IP addresses. A new role with allow_any_name or allowed_ip_sans_cidr allows them by default. " +
+				"A write that omits this field keeps its value."},
 		{Name: "allowed_ip_sans_cidr", Kind: engine.Strings, Help: "Limits IP addresses to these CIDR blocks."},
 		{Name: "allowed_uri_sans", Kind: engine.Strings, Help: "The allowed URIs, in which * stands for any characters."},
 		{Name: "allowed_uri_sans_template", Kind: engine.Boolean, Help: "Fills in identity templates in the URIs."},

@@ -31,6 +31,12 @@ const (
 	unstoredSerialBytes = 16
 )
 
+// The start of a stored serial number; see setSerial.
+const (
+	serialTimeBytes  = 6
+	serialLeadingBit = 0x40 // makes the number positive, and of full length
+)
+
 // signatureOptions are the fields that choose how an RSA key signs.
 type signatureOptions struct {
 	HashBits int64 `json:"signature_bits"`
@@ -92,7 +98,9 @@ func (e *Engine) newDraft(rq *engine.Request, issuerRef string) (*draft, error) 
 	if d.issuer, err = a.signingIssuer(rq, issuerRef); err != nil {
 		return nil, err
 	}
-	e.warnOfRevokedChain(rq, d)
+	if err := e.refuseRevokedChain(rq, a, d.issuer); err != nil {
+		return nil, err
+	}
 	return d, a.addURLs(&d.Certificate, d.issuer)
 }
 
@@ -153,9 +161,9 @@ func (d *draft) setSerial(random io.Reader, now time.Time) error {
 		return fmt.Errorf("generating a serial number: %w", err)
 	}
 	if !d.unstored {
-		copy(serial, binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))[2:])
+		copy(serial, binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))[8-serialTimeBytes:])
 	}
-	serial[0] = serial[0]&0x3f | 0x40 // positive, and of full length
+	serial[0] = serial[0]&(serialLeadingBit-1) | serialLeadingBit
 	d.bar.Mark(serial)
 	d.SerialNumber = new(big.Int).SetBytes(serial)
 	return nil

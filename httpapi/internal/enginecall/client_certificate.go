@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/internal/certparse"
@@ -23,21 +24,29 @@ type certificateAuthority interface {
 // counts only if its mount had the issuer's key when it stored the row.
 func StoredCertificates(rq *request.Context, chain []engine.CertificateRef) (stored []fsm.Certificate) {
 	for _, ref := range chain {
-		stored = append(stored, findCertificateRows(rq, ref)...)
+		for _, row := range findCertificateRows(rq, ref) {
+			stored = append(stored, row.Certificate)
+		}
 	}
 	return stored
 }
 
-func findCertificateRows(rq *request.Context, ref engine.CertificateRef) (rows []fsm.Certificate) {
+// certificateRow is a certificate in the table of one mount.
+type certificateRow struct {
+	fsm.Certificate
+	mountUUID string
+}
+
+func findCertificateRows(rq *request.Context, ref engine.CertificateRef) (rows []certificateRow) {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		v = fsm.AcrossNamespaces(v)
 		for uuid := range new(v.Certificates().View()).Mounts {
 			if c, ok := v.Certificates().Find(uuid, string(ref.Serial), rq.Node.LocalInstant()); ok {
-				rows = append(rows, c)
+				rows = append(rows, certificateRow{c, uuid})
 			}
 		}
 	})
-	return slices.DeleteFunc(rows, func(c fsm.Certificate) bool {
+	return slices.DeleteFunc(rows, func(c certificateRow) bool {
 		return c.Role == engine.KeylessRole || !refersTo(ref, c.Bytes)
 	})
 }
@@ -61,6 +70,24 @@ func ChainRevoked(rq *request.Context, chain []engine.CertificateRef) bool {
 	}
 	isRevoked := func(c fsm.Certificate) bool { return c.RevokedAt != 0 }
 	return slices.ContainsFunc(StoredCertificates(rq, chain), isRevoked) || hasRevocationMark(rq, chain)
+}
+
+// StatusOf is ChainRevoked for the certificate of an issuer. Unless that is revoked, it calls signedBy
+// for each mount that has stored it with the key of its parent, so that the engine can follow the chain.
+func (t certificateTable) StatusOf(ref engine.CertificateRef, signedBy func(*engine.Request, string)) (revoked bool) {
+	rows := findCertificateRows(t.rq, ref)
+	isRevoked := func(c certificateRow) bool { return c.RevokedAt != 0 }
+	if slices.ContainsFunc(rows, isRevoked) || hasRevocationMark(t.rq, []engine.CertificateRef{ref}) {
+		return true
+	}
+	for _, row := range rows {
+		call := ReadMount(t.rq, &mount.Mount{UUID: row.mountUUID, Type: t.mount.Type})
+		t.rq.Scope().View(func(v fsm.ScopeView) {
+			call.Storage = engine.NewTx(fsm.AcrossNamespaces(v).MountTable().Storage(row.mountUUID))
+		})
+		signedBy(call, row.Issuer)
+	}
+	return false
 }
 
 // hasRevocationMark finds the revocations that no row proves, such as that of a root. Disabling a mount

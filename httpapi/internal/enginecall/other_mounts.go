@@ -24,12 +24,12 @@ func ReadMount(rq *request.Context, mt *mount.Mount) *engine.Request {
 	return call
 }
 
-// MountsWith returns the result of ReadMount for each mount of this type that stores a serial number.
-func (t certificateTable) MountsWith(serial engine.Serial) (calls []*engine.Request) {
-	for mt := range authority.Stored(t.rq, t.mount.Type, string(serial)) {
-		calls = append(calls, ReadMount(t.rq, mt))
+// HasSerialInAnyMount reports whether a mount of this type stores a serial number.
+func (t certificateTable) HasSerialInAnyMount(serial engine.Serial) bool {
+	for range authority.Stored(t.rq, t.mount.Type, string(serial)) {
+		return true
 	}
-	return calls
+	return false
 }
 
 // Dependents says what depends on issuers of the mount. It returns "" if nothing is known.
