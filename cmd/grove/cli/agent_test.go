@@ -152,7 +152,7 @@ func agentWritesFiles(c *agentCase) {
 	if got := cmdtest.ReadFile(c.T, c.dir+"/seen"); got != agentPassword+"!" {
 		c.Errorf("the command saw %q, want both files once", got)
 	}
-	for name, want := range map[string]os.FileMode{"new/a": 0o400, "new/b": 0o644, "token": 0o640, "secret": 0, "pid": 0} {
+	for name, want := range map[string]os.FileMode{"new/a": 0o400, "new/b": 0o640, "token": 0o640, "secret": 0, "pid": 0} {
 		var got os.FileMode // 0: missing
 		if info, err := os.Stat(filepath.Join(c.dir, name)); err == nil {
 			got = info.Mode()

@@ -63,7 +63,7 @@ const NoPermissions = fs.ModeIrregular
 // File is a file that the agent writes.
 type File struct {
 	Path        string
-	Mode        fs.FileMode // 0: that of the existing file, or 0644
+	Mode        fs.FileMode // 0: that of the existing file, or the default for a new one
 	User, Group string
 	CreateDirs  bool
 	Backup      bool

@@ -118,13 +118,21 @@ func TestCacheWarnsOnceOfWhatItDoesNotRenew(t *testing.T) {
 	}
 }
 
-func TestClearingTheCacheNeedsNoRequestHeader(t *testing.T) {
-	p := newProxy(t, issuer(""))
-	for path, wantsHeader := range map[string]bool{"/agent/v1/cache-clear": false, "/v1/secret/shop": true} {
-		w := httptest.NewRecorder()
-		p.handle(w, httptest.NewRequest("POST", path, strings.NewReader(`{"type":"all"}`)), &config.Listener{RequiresHeader: true})
-		if got := w.Code == http.StatusPreconditionFailed; got != wantsHeader {
-			t.Errorf("%s: got %d, want a refusal: %t", path, w.Code, wantsHeader)
+func TestEveryRouteNeedsTheRequestHeader(t *testing.T) {
+	for _, program := range []config.Program{config.AgentProgram, config.ProxyProgram} {
+		p := newProxy(t, issuer(""))
+		p.cfg.Program, p.cfg.Quit = program, func() {}
+		for _, path := range []string{
+			p.cfg.RoutePrefix() + "v1/quit", "/agent/v1/cache-clear", "/proxy/v1/cache-clear", "/v1/secret/shop",
+		} {
+			for _, header := range []string{"", "true"} {
+				w, r := httptest.NewRecorder(), httptest.NewRequest("POST", path, strings.NewReader(`{"type":"all"}`))
+				r.Header.Set("X-Vault-Request", header)
+				p.handle(w, r, &config.Listener{RequiresHeader: true, AllowsQuit: true})
+				if refused := w.Code == http.StatusPreconditionFailed; refused != (header == "") {
+					t.Errorf("%s with the header %q: got %d, want 412 exactly without the header", path, header, w.Code)
+				}
+			}
 		}
 	}
 }

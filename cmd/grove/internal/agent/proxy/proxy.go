@@ -101,8 +101,9 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request, l *config.Listene
 	quits := r.URL.Path == p.cfg.RoutePrefix()+"v1/quit" && l.AllowsQuit
 	clears := r.URL.Path == "/agent/v1/cache-clear" || r.URL.Path == "/proxy/v1/cache-clear"
 	switch {
-	case l.RequiresHeader && !quits && !clears && r.Header.Get(api.RequestHeaderName) != "true":
-		respondWithError(w, http.StatusPreconditionFailed, "missing '"+api.RequestHeaderName+"' header")
+	case l.RequiresHeader && r.Header.Get(api.RequestHeaderName) != "true":
+		respondWithError(w, http.StatusPreconditionFailed,
+			"missing '"+api.RequestHeaderName+"' header: this listener has require_request_header, so send it with the value true")
 	case l.MetricsOnly, strings.HasPrefix(r.URL.Path, p.cfg.RoutePrefix()) && !quits && !clears:
 		respondWithError(w, http.StatusNotFound, "this listener of the agent has no such route")
 	case (quits || clears) && r.Method != http.MethodPost && r.Method != http.MethodPut:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -44,12 +45,17 @@ var errSyntax = fmt.Errorf("%w: invalid syntax", errInTemplate)
 
 func (e *execution) execute() ([]byte, error) {
 	t := e.template
+	text, err := guardedText(t)
+	if err != nil || text == "" {
+		return nil, err
+	}
+	functions := map[string]any{
+		"secret": e.secret, "secrets": e.secrets, "pkiCert": e.pkiCert, "file": e.file, "writeToFile": e.writeToFile,
+	}
+	maps.Copy(functions, valueGuards())
 	parsed, err := template.NewTemplate(&template.NewTemplateInput{
-		Source: t.Source, Contents: t.Contents, ReaderFunc: readSource, ErrMissingKey: t.ErrorOnMissingKey,
+		Contents: text, ErrMissingKey: t.ErrorOnMissingKey, ExtFuncMap: functions,
 		LeftDelim: t.LeftDelimiter, RightDelim: t.RightDelimiter, FunctionDenylist: t.DeniedFunctions,
-		ExtFuncMap: map[string]any{
-			"secret": e.secret, "secrets": e.secrets, "pkiCert": e.pkiCert, "file": e.file, "writeToFile": e.writeToFile,
-		},
 	})
 	if err != nil {
 		return nil, err

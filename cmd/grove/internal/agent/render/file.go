@@ -29,6 +29,9 @@ func WriteFile(f config.File, content []byte) (changed bool, err error) {
 		_, err = device.Write(content)
 		return true, errors.Join(err, device.Close())
 	}
+	if _, err := os.Stat(f.Path); f.Mode == 0 && errors.Is(err, os.ErrNotExist) {
+		f.Mode = defaultMode(f.Path)
+	}
 	result, err := renderer.Render(&renderer.RenderInput{
 		Path: f.Path, Contents: content, Perms: f.Mode, User: f.User, Group: f.Group,
 		CreateDestDirs: f.CreateDirs, Backup: f.Backup,
@@ -43,6 +46,18 @@ func WriteFile(f config.File, content []byte) (changed bool, err error) {
 		_ = os.Chmod(f.Path, f.Mode) // fails for an unchanged file of another user, which is still correct
 	}
 	return result.DidRender, nil
+}
+
+// injectorFolder is the volume that Vault's injector shares between the agent and the other containers
+// of a pod. They run as different users, and nobody else sees the volume.
+const injectorFolder = "/vault/secrets/"
+
+// defaultMode returns the mode of a new file whose template has no perms.
+func defaultMode(path string) os.FileMode {
+	if absolute, _ := filepath.Abs(path); strings.HasPrefix(absolute, injectorFolder) {
+		return 0o644
+	}
+	return 0o640
 }
 
 // CreateFile puts a new file in place atomically. It inherits nothing from an earlier file: it belongs to

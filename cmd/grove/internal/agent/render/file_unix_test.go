@@ -25,3 +25,28 @@ func TestCreatedFileObeysTheUmaskAndInheritsNoOwner(t *testing.T) {
 		t.Errorf("got the owner %d and the mode %o, want %d and 600", owner, info.Mode(), os.Getuid())
 	}
 }
+
+func TestOnlyANewFileGetsTheDefaultMode(t *testing.T) {
+	f := config.File{Path: filepath.Join(t.TempDir(), "out")}
+	for _, want := range []os.FileMode{0o640, 0o604} {
+		if _, err := WriteFile(f, []byte(want.String())); err != nil {
+			t.Fatal(err)
+		}
+		if info, _ := os.Stat(f.Path); info.Mode() != want {
+			t.Errorf("got the mode %o, want %o", info.Mode(), want)
+		}
+		if err := os.Chmod(f.Path, 0o604); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestOthersReadNewFilesOnlyInTheInjectorsFolder(t *testing.T) {
+	for path, want := range map[string]os.FileMode{
+		"/vault/secrets/a": 0o644, "/vault/secrets/a/b": 0o644, "/vault/secrets/../a": 0o640, "/vault/secrets-2/a": 0o640,
+	} {
+		if got := defaultMode(path); got != want {
+			t.Errorf("%s: got the mode %o, want %o", path, got, want)
+		}
+	}
+}
