@@ -11,6 +11,8 @@ sections:
       ADDR: The address of the server, as `https://HOST:PORT`, `http://HOST:PORT` or `unix://FILE`.
         The default is `https://127.0.0.1:8200`.
       TOKEN: The token to send. It takes precedence over the one that `grove login` has stored.
+        An empty value means no token, and hides the variables with a later prefix. Under the names
+        `vault` and `bao`, it counts as unset.
       TOKEN_PATH: The file in which `grove login` stores the token. The default is `~/.vault-token`.
         If it is set, no token helper runs.
       MFA: The passcode of a login as `METHOD:PASSCODE`, like `-mfa`. Commas separate several.

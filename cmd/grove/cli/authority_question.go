@@ -31,7 +31,7 @@ var authorityRoute = lazyregexp.New(
 
 // asksAboutAuthorities is false under the names of other programs, whose scripts expect no question.
 func (s *session) asksAboutAuthorities() bool {
-	return s.canConfirm() && !s.client.PrintsOnly() && !isDropIn(s.env)
+	return s.canConfirm() && !s.client.PrintsOnly() && !s.env.IsDropIn()
 }
 
 // confirmAuthorityRequest asks before a write or a deletion that ends or replaces an authority.

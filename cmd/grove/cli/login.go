@@ -64,7 +64,7 @@ func (f *loginFlags) run(s *session, args []string) error {
 		return nil
 	}
 	if s.print.ForHumans() {
-		if err := s.printLine("%s", f.successMessage(place)); err != nil {
+		if err := s.printLine("%s", f.successMessage(s.env, place)); err != nil {
 			return err
 		}
 	}
@@ -237,10 +237,14 @@ func loginGitHub(s *session, at string, fields map[string]any) (*client.Response
 	return s.put("authenticating", at+"/login", fields)
 }
 
-func (f *loginFlags) successMessage(place string) string {
+func (f *loginFlags) successMessage(env *process.Env, place string) string {
 	if f.noStore {
 		return "Success! You are now authenticated. The token was not stored: " +
 			"set GROVE_TOKEN or\nrun \"grove login\" without -no-store.\n"
+	}
+	if name := client.TokenVariable(env); name != "" && env.Getenv(name) == "" {
+		return "Success! You are now authenticated. The token is stored in " + place + ".\n" +
+			"Commands use it once you unset " + name + ".\n"
 	}
 	return "Success! You are now authenticated. The token information displayed below\nis already stored in " +
 		place +
@@ -249,12 +253,14 @@ func (f *loginFlags) successMessage(place string) string {
 
 // warnOfTokenVariable warns if an environment variable overrides the stored token.
 func (s *session) warnOfTokenVariable() {
-	for _, p := range process.VariablePrefixes {
-		if s.env.Getenv(p+"TOKEN") != "" {
-			fmt.Fprintf(s.env.Stderr, "WARNING! The environment variable %sTOKEN is set. "+
-				"It takes precedence over the token\nthat was just stored; unset it to use that one.\n\n", p)
-			return
-		}
+	switch name := client.TokenVariable(s.env); {
+	case name == "":
+	case s.env.Getenv(name) == "":
+		fmt.Fprintf(s.env.Stderr, "WARNING! The environment variable %s is set and empty, so commands send no token.\n"+
+			"Unset it to use the token that was just stored.\n\n", name)
+	default:
+		fmt.Fprintf(s.env.Stderr, "WARNING! The environment variable %s is set. "+
+			"It takes precedence over the token\nthat was just stored; unset it to use that one.\n\n", name)
 	}
 }
 

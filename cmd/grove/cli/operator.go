@@ -80,7 +80,7 @@ func (f *initFlags) run(s *session, _ []string) error {
 	}
 	// Scripts find the values by their line, or by words such as "root token" in any case. Those for
 	// Vault expect the keys first, and those for earlier releases of Grove expect the token first.
-	if isDropIn(s.env) {
+	if s.env.IsDropIn() {
 		return s.printLine("%s%s\n\n%sThe cluster is initialized. Keep this output in a safe place.",
 			lists, token, notes)
 	}

@@ -55,6 +55,9 @@ func (s *session) remedies(command string, err error) []string {
 	case loginPath.MatchString(path):
 		return s.loginRemedies(ctx, command, refusal)
 	case message == missingTokenMessage && !refusal.HadToken():
+		if name := client.TokenVariable(s.env); name != "" {
+			return []string{emptyVariableRemedy(name)}
+		}
 		return []string{fmt.Sprintf("The request had no token. Set VAULT_TOKEN, or log in: `%[1]s` asks for a token, "+
 			"and `%[1]s -method=userpass username=NAME` for a password.", s.command("login"))}
 	case !s.client.HasTokenOf(refusal): // the command has obtained another token
@@ -95,6 +98,10 @@ func (s *session) flagOrVariable(variable string, flags ...string) string {
 		}
 	}
 	return ""
+}
+
+func emptyVariableRemedy(name string) string {
+	return name + " is empty, which means no token. Give it a token, or unset it to use that of your last login."
 }
 
 func (s *session) invalidTokenRemedy(command string) string {

@@ -94,7 +94,7 @@ func newRootWith(env *process.Env, commands commandTable) *cobra.Command {
 		Use: "grove", Short: "Clustered token store", Long: rootDescription, Version: env.Version,
 		SilenceUsage: true, SilenceErrors: true,
 	}
-	if isDropIn(env) { // scripts for earlier releases of Grove know the form "grove version N"
+	if env.IsDropIn() { // scripts for earlier releases of Grove know the form "grove version N"
 		root.SetVersionTemplate(versionLine(env))
 	}
 	root.SetOut(env.Stdout)
@@ -109,9 +109,6 @@ func newRootWith(env *process.Env, commands commandTable) *cobra.Command {
 	guardSelectingFlags(root)
 	return root
 }
-
-// isDropIn reports whether the binary runs under the name of Vault's or OpenBao's.
-func isDropIn(env *process.Env) bool { return env.Program == "vault" || env.Program == "bao" }
 
 // commandTable holds the constructors of top-level commands by name.
 type commandTable map[string]func(*process.Env) *cobra.Command

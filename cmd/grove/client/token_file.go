@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/outfile"
@@ -26,10 +27,26 @@ func TokenFile(env *process.Env) string {
 	return ""
 }
 
+// TokenVariable returns the name of the variable that decides the token, or "" if the stored token applies.
+// An empty variable decides too: a script that has failed to obtain a token must not go on with a more
+// powerful one. Under the names of Vault and OpenBao, it counts as unset, as in those programs.
+func TokenVariable(env *process.Env) string {
+	var variables []string
+	if env.Environ != nil && !env.IsDropIn() {
+		variables = env.Environ()
+	}
+	for _, prefix := range process.VariablePrefixes {
+		if name := prefix + "TOKEN"; env.Getenv(name) != "" || slices.Contains(variables, name+"=") {
+			return name
+		}
+	}
+	return ""
+}
+
 // FindToken returns the token from the environment or the token file, or "" if there is none.
 func FindToken(env *process.Env) (string, error) {
-	if t := env.Setting("", "TOKEN"); t != "" {
-		return strings.TrimSpace(t), nil
+	if name := TokenVariable(env); name != "" {
+		return strings.TrimSpace(env.Getenv(name)), nil
 	}
 	file := TokenFile(env)
 	if file == "" {

@@ -131,7 +131,7 @@ func readWithOwner(file string) (content []byte, owner int, err error) {
 // AskTokenHelper returns the helper's token for the server at address. With "", the result of
 // FindToken applies. Some helpers exit with an error when they have no token, so that is only a warning.
 func AskTokenHelper(ctx context.Context, env *process.Env, address string) (string, error) {
-	if env.Setting("", "TOKEN") != "" {
+	if TokenVariable(env) != "" {
 		return "", nil
 	}
 	h, err := FindTokenHelper(env, address)

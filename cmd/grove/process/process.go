@@ -40,6 +40,9 @@ type Env struct {
 	DevMultiplier float64
 }
 
+// IsDropIn reports whether the binary runs under the name of Vault's or OpenBao's.
+func (env *Env) IsDropIn() bool { return env.Program == "vault" || env.Program == "bao" }
+
 // VariablePrefixes are the prefixes of environment variables, in order of precedence.
 var VariablePrefixes = []string{"GROVE_", "BAO_", "VAULT_"}
 

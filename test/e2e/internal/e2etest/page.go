@@ -50,7 +50,10 @@ func newPage(t *testing.T) *Page {
 func (c *Driver) NewPage() *Page {
 	c.T.Helper()
 	p := newPage(c.T)
-	p.Env = append(p.Env, "VAULT_ADDR="+c.Nodes[0].URL, "VAULT_TOKEN="+c.Root)
+	p.Env = append(p.Env, "VAULT_ADDR="+c.Nodes[0].URL)
+	if c.Root != "" { // an empty variable would hide the token of a login
+		p.Env = append(p.Env, "VAULT_TOKEN="+c.Root)
+	}
 	return p
 }
 
