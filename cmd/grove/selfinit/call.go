@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/task"
-	"github.com/tokengrove/grove/httpapi/field"
 )
 
 const (
@@ -78,12 +77,6 @@ func statusOf(err error) int {
 		return re.status
 	}
 	return 0
-}
-
-// isRefusedDryRun reports whether a request has asked for a dry run that its route lacks. It has had
-// no effect, as it asked.
-func isRefusedDryRun(err error) bool {
-	return statusOf(err) == http.StatusBadRequest && strings.Contains(err.Error(), field.ErrNoDryRun.Error())
 }
 
 // send passes c to the API in this process, and returns the decoded response. Policies, limits and

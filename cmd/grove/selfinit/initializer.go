@@ -236,7 +236,7 @@ func (si *Initializer) runRequest(ctx context.Context, e *evaluator, id requestI
 			si.cfg.Logger.Warn("initialize: the response has warnings", "block", id.block, "request", id.request,
 				"warnings", warnings)
 		}
-	case (c.AllowFailure || isRefusedDryRun(err)) && ctx.Err() == nil:
+	case c.AllowFailure && ctx.Err() == nil:
 		si.cfg.Logger.Warn("initialize: request failed, which is allowed", "block", id.block, "request", id.request,
 			"error", err)
 	case statusOf(err) < http.StatusInternalServerError && ctx.Err() == nil:

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/httpapi/apitest"
-	"github.com/tokengrove/grove/httpapi/request"
 )
 
 func TestFounderAnswersProbes(t *testing.T) {
@@ -65,38 +64,36 @@ func TestRefusedInitLeavesNoProgress(t *testing.T) {
 	}
 }
 
-func TestRestrictionsDoNotStopThePlan(t *testing.T) {
+func TestRefusalOfTheAPIStopsThePlan(t *testing.T) {
 	s := apitest.NewServer(t)
 	s.RaiseClusterVersion()
 	const rule = `path "a" { capabilities = ["read"] }`
 	for _, c := range []struct {
-		path, warning string
+		path, refusal string
 		data          map[string]any
-		status        int // of a later read
 	}{
-		{"auth/token/roles/a", "cannot enforce token_strictly_bind_ip", map[string]any{"token_strictly_bind_ip": true}, 200},
-		{"auth/token/roles/b", "has no dry run", map[string]any{"dry_run": true}, 404},
+		{"auth/token/roles/a", "cannot enforce token_strictly_bind_ip", map[string]any{"token_strictly_bind_ip": true}},
+		{"auth/token/roles/b", "has no dry run", map[string]any{"dry_run": true}},
 		{"sys/policies/acl/a", "cannot enforce mfa_methods",
-			map[string]any{"policy": `path "a" { capabilities = ["read"] mfa_methods = ["m"] }`}, 200},
-		{"sys/policies/acl/b", "already elapsed", map[string]any{"policy": rule, "expiration": "2001-01-01T00:00:00Z"}, 404},
-		{"sys/policies/acl/c", "did not match", map[string]any{"policy": rule, "cas": 7}, 404},
-		{"sys/policies/acl/d", "invalid expiration", map[string]any{"policy": rule, "expiration": "never"}, 200},
-		{"sys/policies/acl/e", "cannot supply both", map[string]any{"policy": rule, "expiration": "never", "ttl": "1h"}, 200},
+			map[string]any{"policy": `path "a" { capabilities = ["read"] mfa_methods = ["m"] }`}},
+		{"sys/policies/acl/b", "already elapsed", map[string]any{"policy": rule, "expiration": "2001-01-01T00:00:00Z"}},
+		{"sys/policies/acl/c", "did not match", map[string]any{"policy": rule, "cas": 7}},
+		{"sys/policies/acl/d", "invalid expiration", map[string]any{"policy": rule, "expiration": "never"}},
+		{"sys/policies/acl/e", "cannot supply both", map[string]any{"policy": rule, "expiration": "never", "ttl": "1h"}},
 	} {
-		s.Post(apitest.RootID, c.path, c.data).Refused(400, c.warning)
-		var log strings.Builder
+		s.Post(apitest.RootID, c.path, c.data).Refused(400, c.refusal)
 		fields := map[string]any{"operation": "update", "path": c.path, "data": c.data, "token": apitest.RootID}
 		si, err := New(Config{
 			Plan: Plan{{Name: "a", Requests: []Request{{Name: "b", Fields: fields}}}}, DataDir: t.TempDir(),
-			Logger: hclog.New(&hclog.LoggerOptions{Output: &log}),
+			Logger: hclog.NewNullLogger(),
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		si.Attach(emptyNode("n"), plainKeys{}, s.Handler)
-		if err := si.runPlan(request.FromConfiguration(t.Context())); err != nil || !strings.Contains(log.String(), c.warning) {
-			t.Errorf("%s: got the error %v and the log %q, want only the warning %q", c.path, err, log.String(), c.warning)
+		if err := si.runPlan(t.Context()); err == nil || !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s: got the error %v, want %q", c.path, err, c.refusal)
 		}
-		s.Get(apitest.RootID, c.path).Want(c.status)
+		s.Get(apitest.RootID, c.path).Want(404)
 	}
 }

@@ -76,7 +76,8 @@ func (p Plan) Validate() error {
 }
 
 // IgnoredRestrictions returns a warning for each field by which a request asks for a restriction that
-// Grove lacks. It evaluates no sources. A diagnosis finds the restrictions of policies in the stored ones.
+// Grove lacks. A founder stops at such a request, but earlier releases have sent it without the restriction.
+// It evaluates no sources. A diagnosis finds the restrictions of policies in the stored ones.
 func (p Plan) IgnoredRestrictions() (warnings []string) {
 	for _, b := range p {
 		for _, r := range b.Requests {

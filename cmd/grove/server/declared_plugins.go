@@ -55,7 +55,7 @@ func (d *pluginDeclarations) run(ctx context.Context, n *cluster.Node) {
 // beforeInitializeBlocks applies the blocks before each request of an initialize block, which may mount a plugin.
 func (d *pluginDeclarations) beforeInitializeBlocks(n *cluster.Node, api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if request.IsFromConfiguration(r.Context()) {
+		if isFromInitializeBlock(r.Context()) {
 			d.awaitFirstAttempts(r.Context())
 			d.apply(r.Context(), n)
 		}

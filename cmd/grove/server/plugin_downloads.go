@@ -14,7 +14,6 @@ import (
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
-	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
@@ -121,7 +120,7 @@ func (d *pluginDeclarations) awaitBlock(ctx context.Context, n *cluster.Node, o 
 
 // codeOfFailure lets an initialize block, which repeats a request after a 503, outlast a short outage of the registry.
 func codeOfFailure(ctx context.Context, err error) fsm.Code {
-	if request.IsFromConfiguration(ctx) && !errors.As(err, new(*pluginimage.Refusal)) {
+	if isFromInitializeBlock(ctx) && !errors.As(err, new(*pluginimage.Refusal)) {
 		return fsm.Unavailable
 	}
 	return fsm.Invalid

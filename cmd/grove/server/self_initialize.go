@@ -8,7 +8,6 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/selfinit"
-	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // prepareInitializer sets n.initializer if the node has initialize blocks and no cluster, or has
@@ -39,6 +38,11 @@ func (c *config) prepareInitializer(n *nodeConfig, env *process.Env) error {
 	return nil
 }
 
+// initializeKey marks the context of the requests of initialize blocks.
+type initializeKey struct{}
+
+func isFromInitializeBlock(ctx context.Context) bool { return ctx.Value(initializeKey{}) != nil }
+
 // startInitializer runs si, which may be nil, until it is done or the node stops. It returns the
 // handler for the listeners. A failure stops the node.
 func (in *instance) startInitializer(si *selfinit.Initializer, api http.Handler) http.Handler {
@@ -47,7 +51,7 @@ func (in *instance) startInitializer(si *selfinit.Initializer, api http.Handler)
 	}
 	in.initializes = true
 	si.Attach(in.node, in.node.Keys(), in.declarations.beforeInitializeBlocks(in.node, api))
-	ctx, cancel := context.WithCancel(request.FromConfiguration(context.Background()))
+	ctx, cancel := context.WithCancel(context.WithValue(context.Background(), initializeKey{}, true))
 	in.running.Go(func() {
 		<-in.done
 		cancel()
