@@ -161,12 +161,23 @@ grove token create -namespace=red/dev -policy=default`)
 	o.mend("One team can fill the quota all, which all namespaces share: red/", "")
 }
 
-func TestDiagnoseNamesAnIgnoredRestriction(t *testing.T) {
+func TestMemberStartsWithAnIgnoredRestrictionAndDiagnoseNamesIt(t *testing.T) {
 	t.Parallel()
-	o := newOperator(start(t, 1, `listener "tcp" {
-		address = "127.0.0.1:0", tls_disable = true, require_request_header = true
-	}`))
-	if f := o.awaitFinding("ignores a restriction"); !strings.Contains(f.Problem, "require_request_header") {
+	c := start(t, 1)
+	node := c.Nodes[0]
+	node.Kill()
+	text, err := os.ReadFile(node.Config())
+	if err == nil {
+		err = os.WriteFile(node.Config(), append(text, `listener "tcp" {
+			address = "127.0.0.1:0", tls_disable = true, chroot_namespace = "red"
+		}`...), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Restart(node)
+	c.AwaitLeader()
+	if f := newOperator(c).awaitFinding("ignores a restriction"); !strings.Contains(f.Problem, "chroot_namespace") {
 		t.Errorf("got %q, want the name of the option", f.Problem)
 	}
 }

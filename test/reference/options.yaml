@@ -127,6 +127,8 @@ sections:
         apply.
       tls_require_and_verify_client_cert: Refuses clients without a certificate from
         `tls_client_ca_file`.
+      tls_key_exchange_preferences: The allowed key exchanges, out of `X25519MLKEM768`, `SecP256r1MLKEM768`,
+        `SecP384r1MLKEM1024`, `X25519`, `CurveP256`, `CurveP384` and `CurveP521`. By default, they are those of Go.
       tls_client_ca_file: A PEM file with the authorities of such client certificates.
       tls_disable_client_certs: Keeps the listener from asking for a client certificate, so that
         browsers do not prompt their users. The certificate login method then cannot be used.
@@ -173,14 +175,25 @@ sections:
         token. `sys/rotate/root` has the same steps for a caller with one.
       disable_unauthed_generate_root_endpoints: Refuses unseal keys at `sys/generate-root`, which needs
         no token. The key from the node's disk still works there.
+      disable_replication_status_endpoints: Refuses `sys/replication/status`.
+      require_request_header: Refuses requests that lack `X-Vault-Request` with the value `true`, which Vault's clients
+        send, and browsers and gateways do not. The reads of `sys/health`, `sys/seal-status`, `sys/init` and
+        `sys/grove/cluster` never need it.
+      redact_version: Hides the version in `sys/health`, `sys/seal-status`, `sys/unseal`, `sys/grove/cluster` and
+        the OpenAPI document, also from callers with a token.
+      redact_cluster_name: Hides the name of the cluster in those routes.
+      redact_addresses: Hides the addresses of nodes in those routes and in `sys/leader`. If all listeners of the node have
+        this option, `sys/grove/cluster` keeps the cluster addresses, which joining nodes need. Otherwise `retry_join` must
+        name a listener without it.
+      custom_response_headers: Further headers of responses, in blocks named `default`, after a class such as `4xx`, or
+        after a status. Each header has a list of values. It replaces Grove's own, unless its name starts with `Content-`.
+        A `Content-Security-Policy` applies in addition to that of a page.
       telemetry: The access to the metrics. See [`telemetry`](#telemetry).
     ignored:
+      chroot_namespace: A new node [refuses to start](../configuration.md#restrictions-of-a-listener) with this option,
+        or with `role` or a limit of JSON or of the token's header.
       cors_enabled: Grove sends no CORS headers, so pages of other origins cannot read its
         responses.
-      redact_addresses: The routes that need no token, such as `sys/leader`, always show the
-        addresses.
-      redact_version: They always show the version.
-      redact_cluster_name: They always show the name of the cluster.
 
   - title: listener "ext_authz"
     intro: |

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -83,6 +84,8 @@ type listenerBlock struct {
 	ProxyProtocol           proxyProtocol
 	Requests                request.Listener
 	MetricsOnly             metricsOnly
+	Restrictions            listenerRestrictions
+	Chroots                 bool             // the block has chroot_namespace, which Grove lacks
 	IgnoredRestrictions     []string         // the warnings about them
 	ExtAuthz                *extAuthzOptions // nil for a listener of the API
 }
@@ -98,6 +101,7 @@ type tlsBlock struct {
 	CertFile, KeyFile       string
 	MinVersion, MaxVersion  string
 	CipherSuites            []string
+	KeyExchanges            []tls.CurveID
 	ClientCAFile            string
 	RequireClient, NoClient bool
 	AutoReload              bool

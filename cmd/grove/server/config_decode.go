@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -79,6 +80,8 @@ var formerlyIgnored = []string{
 	"default_max_request_duration", "max_request_duration",
 	"max_request_size", "proxy_protocol_authorized_addrs", "unauthenticated_metrics_access",
 	"disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
+	"require_request_header", "redact_version", "redact_addresses", "redact_cluster_name",
+	"disable_replication_status_endpoints", "tls_key_exchange_preferences",
 	"plugin_directory", "plugin_file_uid", "plugin_file_permissions", "plugin_auto_register",
 	"plugin_auto_download", "plugin_download_max_size", "plugin_download_behavior",
 }
@@ -173,6 +176,8 @@ func setValue(dst, v any) error {
 		*d = t
 	case *[]string:
 		return setTexts(d, v)
+	case *[]tls.CurveID:
+		return setKeyExchanges(d, v)
 	default:
 		return fmt.Errorf("internal: option of type %T", dst)
 	}

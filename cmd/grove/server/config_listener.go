@@ -30,8 +30,9 @@ func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 		"address": &l.Address, "cluster_address": &l.ClusterAddress,
 		"tls_disable": &l.TLS.Disable, "tls_cert_file": &l.TLS.CertFile, "tls_key_file": &l.TLS.KeyFile,
 		"tls_min_version": &l.TLS.MinVersion, "tls_max_version": &l.TLS.MaxVersion,
-		"tls_cipher_suites":  &l.TLS.CipherSuites,
-		"tls_client_ca_file": &l.TLS.ClientCAFile, "tls_require_and_verify_client_cert": &l.TLS.RequireClient,
+		"tls_cipher_suites":            &l.TLS.CipherSuites,
+		"tls_key_exchange_preferences": &l.TLS.KeyExchanges,
+		"tls_client_ca_file":           &l.TLS.ClientCAFile, "tls_require_and_verify_client_cert": &l.TLS.RequireClient,
 		"tls_disable_client_certs": &l.TLS.NoClient,
 		"tls_auto_reload":          &l.TLS.AutoReload, "tls_auto_reload_interval": &l.TLS.AutoReloadInterval,
 		"http_read_header_timeout": &l.Timeouts.ReadHeader, "http_read_timeout": &l.Timeouts.Read,
@@ -49,15 +50,23 @@ func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 		"max_request_duration":                     &l.Requests.MaxDuration,
 		"disable_unauthed_rekey_endpoints":         &l.Requests.NoRekey,
 		"disable_unauthed_generate_root_endpoints": &l.Requests.NoRootByKeys,
-	}, blocks: map[string]func(item) error{"telemetry": func(it item) error { return l.decodeTelemetry(it, warnings) }}}
+		"disable_replication_status_endpoints":     &l.Restrictions.NoReplicationStatus,
+		"require_request_header":                   &l.Restrictions.RequiresHeader,
+		"redact_version":                           &l.Restrictions.RedactsVersion,
+		"redact_addresses":                         &l.Restrictions.RedactsAddresses,
+		"redact_cluster_name":                      &l.Restrictions.RedactsClusterName,
+	}, blocks: map[string]func(item) error{
+		"telemetry":               func(it item) error { return l.decodeTelemetry(it, warnings) },
+		"custom_response_headers": func(it item) error { return l.decodeResponseHeaders(it, warnings) },
+	}}
 	d.lost = &l.IgnoredRestrictions
 	if l.ExtAuthz != nil {
 		d.where, d.ignored, d.values["gateway"] = `listener "ext_authz"`, nil, &l.ExtAuthz.Gateway
 		d.blocks = nil
 		maps.DeleteFunc(d.values, func(name string, _ any) bool {
 			return name == "cluster_address" || name == "max_request_size" ||
-				strings.HasPrefix(name, "x_forwarded_for_") ||
-				strings.HasPrefix(name, "disable_unauthed_")
+				name == "require_request_header" || strings.HasPrefix(name, "x_forwarded_for_") ||
+				strings.HasPrefix(name, "disable_") || strings.HasPrefix(name, "redact_")
 		})
 	}
 	return d
@@ -74,6 +83,7 @@ func (c *config) decodeListener(it item, warnings *[]string) error {
 	if err := l.decoder(warnings).decodeBlock(it); err != nil {
 		return err
 	}
+	l.Chroots = hasChroot(it)
 	if err := resolveTemplates(&l.Address, &l.ClusterAddress); err != nil {
 		return it.errorf("listener: %v", err)
 	}
@@ -136,6 +146,15 @@ func (l *listenerBlock) decodeTelemetry(it item, warnings *[]string) error {
 	return nil
 }
 
+// decodeResponseHeaders decodes custom_response_headers. It reports a mistake like decodeTelemetry.
+func (l *listenerBlock) decodeResponseHeaders(it item, warnings *[]string) error {
+	if err := l.Restrictions.Headers.add(plainValue(it.below(1))); err != nil {
+		warning := it.errorf("custom_response_headers is ignored: %v", err).Error()
+		*warnings, l.IgnoredRestrictions = append(*warnings, warning), append(l.IgnoredRestrictions, warning)
+	}
+	return nil
+}
+
 // reviewListeners warns of options that open a listener to strangers, or that have less effect than
 // in Vault.
 func (c *config) reviewListeners() (warnings []string) {
@@ -146,6 +165,10 @@ func (c *config) reviewListeners() (warnings []string) {
 		if l.Requests.PublicMetrics {
 			warn("unauthenticated_metrics_access lets everyone who reaches this address read sys/metrics, " +
 				"which names policies and login methods")
+		}
+		if c.restrictionsOf(i).closed {
+			warn("this listener answers only health checks, because Grove cannot enforce chroot_namespace: " +
+				"remove the option, and give its clients tokens of that namespace")
 		}
 		switch m := l.MetricsOnly; {
 		case m.Enabled && i == 0 && c.APIAddr == "":

@@ -41,11 +41,11 @@ var (
 		"tls_acme_eab_key_id", "tls_acme_eab_mac_key",
 		"tls_acme_key_type", "tls_acme_email", "tls_acme_domains", "tls_acme_disable_http_challenge",
 		"tls_acme_disable_alpn_challenge",
-		"require_request_header", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
-		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter",
+		"profiling", "inflight_requests_logging",
+		"disable_request_limiter",
 		"chroot_namespace",
 		"purpose", "role", "type", "agent_api", "proxy_api", "socket_mode", "socket_user", "socket_group",
-		"tls_key_exchange_preferences", "cors_allow_credentials", "x_forwarded_for_client_cert_decoders",
+		"cors_allow_credentials", "x_forwarded_for_client_cert_decoders",
 		"x_forwarded_for_client_cert_keep_not_forwarded", "x_forwarded_for_client_cert_keep_unauthorized",
 	}
 	ignoredStorage = []string{

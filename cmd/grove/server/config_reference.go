@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/tls"
 	"fmt"
 	"reflect"
 	"time"
@@ -68,7 +69,7 @@ func optionType(dst any) string {
 		return "number"
 	case *time.Duration:
 		return "duration"
-	case *[]string:
+	case *[]string, *[]tls.CurveID:
 		return "list"
 	}
 	return "string"

@@ -12,9 +12,13 @@ func TestIgnoredRestrictionsAreKeptForADiagnosis(t *testing.T) {
 	t.Parallel()
 	listener := func(option string) string { return "listener \"tcp\" {\ntls_disable = true\n" + option + "\n}\n" }
 	for text, want := range map[string]string{
-		listener(`require_request_header = true`):                                          "require_request_header",
+		listener(`chroot_namespace = "red"`):                                               "chroot_namespace",
+		listener(`chroot_namespace = "/"`):                                                 "",
+		listener(`require_request_header = true`):                                          "",
+		listener(`tls_key_exchange_preferences = ["X25519", "P-1"]`):                       "P-1",
+		listener(`require_request_header = "yes"`):                                         "require_request_header",
 		listener(`max_request_duration = "soon"`):                                          "max_request_duration",
-		listener(`custom_response_headers { "default" = { "X-A" = ["b"] } }`):              "custom_response_headers",
+		listener(`custom_response_headers { "all" = { "X-A" = ["b"] } }`):                  "custom_response_headers",
 		listener(`disable_unauthed_rekey_endpoints = "yes"`):                               "disable_unauthed_rekey_endpoints",
 		listener(`telemetry { disallow_metrics = true, metrics_onyl = true }`):             "telemetry block is ignored",
 		listener("") + `audit "file" "a" { options { file_path = "stdout", hide = "x" } }`: `"hide"`,

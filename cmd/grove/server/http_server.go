@@ -28,6 +28,7 @@ type listenerConfig struct {
 	proxyProtocol proxyProtocol
 	requests      request.Listener
 	metricsOnly   metricsOnly
+	restrictions  listenerRestrictions
 	extAuthz      *extAuthzOptions // nil for a listener of the API
 	latch         *devLatch        // nil except in a development cluster
 }
@@ -72,8 +73,8 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 	if c.latch != nil {
 		api = c.latch.wrap(api)
 	}
-	h, t := c.proxies.Handler(c.metricsOnly.wrap(api)), c.timeouts
-	t = t.withDefaults()
+	h := c.restrictions.wrap(c.proxies.Handler(c.metricsOnly.wrap(api)))
+	t := c.timeouts.withDefaults()
 	c.requests.WriteTimeout = t.Write
 	s := &http.Server{
 		Handler: h, ReadHeaderTimeout: t.ReadHeader, ReadTimeout: t.Read, WriteTimeout: t.Write, IdleTimeout: t.Idle,

@@ -2,11 +2,8 @@ package server
 
 import (
 	"cmp"
-	"io"
 	"net/http"
 	"strings"
-
-	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const metricsRoute = "/v1/sys/metrics"
@@ -25,9 +22,7 @@ func (m metricsOnly) wrap(api http.Handler) http.Handler {
 	path := "/" + strings.TrimPrefix(cmp.Or(m.Path, metricsRoute), "/")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != path {
-			wire.SetCommonHeaders(w.Header(), r.URL.Path)
-			w.WriteHeader(http.StatusNotFound)
-			io.WriteString(w, `{"errors":["this listener serves only the metrics"]}`+"\n")
+			refuse(w, r, http.StatusNotFound, "this listener serves only the metrics")
 			return
 		}
 		r = r.Clone(r.Context())

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -56,6 +57,29 @@ func cipherSuites(names []string) ([]uint16, error) {
 	return ids, nil
 }
 
+var keyExchanges = []tls.CurveID{
+	tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024,
+	tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521,
+}
+
+// setKeyExchanges is setTexts for the names of keyExchanges. After an error, dst is unchanged.
+func setKeyExchanges(dst *[]tls.CurveID, v any) error {
+	var names []string
+	if err := setTexts(&names, v); err != nil {
+		return err
+	}
+	var ids []tls.CurveID
+	for _, name := range names {
+		i := slices.IndexFunc(keyExchanges, func(id tls.CurveID) bool { return id.String() == name })
+		if i < 0 {
+			return fmt.Errorf("want some of %v, got %q", keyExchanges, name)
+		}
+		ids = append(ids, keyExchanges[i])
+	}
+	*dst = ids
+	return nil
+}
+
 // listenerTLS is a listener's TLS configuration, which can be reloaded while in use.
 type listenerTLS struct {
 	options tlsBlock
@@ -83,7 +107,7 @@ func (l *listenerTLS) load() error {
 	}
 	c := &tls.Config{
 		MinVersion: max(tlsVersions[o.MinVersion], tls.VersionTLS12), MaxVersion: tlsVersions[o.MaxVersion],
-		CipherSuites: suites,
+		CipherSuites: suites, CurvePreferences: o.KeyExchanges,
 		Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"},
 		ClientAuth: tls.RequestClientCert, // for bound tokens and the login method "cert", which verifies it
 	}

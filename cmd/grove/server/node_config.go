@@ -51,6 +51,9 @@ type nodeConfig struct {
 // nodeConfig converts the configuration into the input of startNode. Its only file access is
 // reading certificates, the cluster key and the seal key.
 func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
+	if err := c.checkRestrictions(); err != nil {
+		return nil, err
+	}
 	join, err := c.Storage.join(&discovery{services: c.Discovery, log: log})
 	if err != nil {
 		return nil, err
@@ -106,7 +109,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	if c.hasStaleReads() {
 		n.cluster.StaleAge, n.api.LocalAnswers = c.Limits.StaleAge, true
 	}
-	for _, l := range c.Listeners {
+	for i, l := range c.Listeners {
 		t, err := l.TLS.open()
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", l.Address, err)
@@ -117,7 +120,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		l.Requests.MaxDuration = c.requestDuration(&l)
 		n.listeners = append(n.listeners, listenerConfig{
 			address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies,
-			extAuthz:      l.ExtAuthz,
+			extAuthz: l.ExtAuthz, restrictions: c.restrictionsOf(i),
 			proxyProtocol: l.ProxyProtocol, requests: l.Requests, metricsOnly: l.MetricsOnly,
 		})
 	}
