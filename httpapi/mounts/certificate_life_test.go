@@ -127,7 +127,7 @@ func TestRevocationOfAnAuthorityCrossesNamespaces(t *testing.T) {
 	t.Parallel()
 	const top, middle, bottom, stranger = "pki", "red/pki", "blue/pki", "red/dev/pki"
 	signAgain := func(s *apitest.Server, csr string) {
-		signed := s.Post(rootID, top+"/root/sign-intermediate", obj{"csr": csr, "common_name": middle}).Want(200)
+		signed := s.Post(rootID, top+"/issuer/default/sign-intermediate", obj{"csr": csr, "common_name": middle}).Want(200)
 		s.Post(rootID, middle+"/intermediate/set-signed", obj{"certificate": signed.Text("data.certificate")}).Want(200)
 	}
 	for name, tc := range map[string]struct {
@@ -149,11 +149,11 @@ func TestRevocationOfAnAuthorityCrossesNamespaces(t *testing.T) {
 			for _, in := range []string{"", "red/", "blue/", "red/dev/"} {
 				s.Post(rootID, in+"sys/mounts/pki", obj{"type": "pki"}).Want(204)
 			}
-			s.Post(rootID, top+"/root/generate/internal", obj{"common_name": "top", "key_type": "ec"}).Want(200)
+			s.Post(rootID, "pki/root/generate/internal", obj{"common_name": "top", "key_type": "ec"}).Want(200)
 			csrs, certificates, parent := map[string]string{}, map[string]string{}, top
 			for _, mount := range []string{middle, bottom} {
 				csrs[mount] = s.Post(rootID, mount+"/intermediate/generate/internal", obj{"key_type": "ec"}).Text("data.csr")
-				signed := s.Post(rootID, parent+"/root/sign-intermediate", obj{"csr": csrs[mount], "common_name": mount}).Want(200)
+				signed := s.Post(rootID, parent+"/issuer/default/sign-intermediate", obj{"csr": csrs[mount], "common_name": mount}).Want(200)
 				certificates[mount], parent = signed.Text("data.certificate"), mount
 				s.Post(rootID, mount+"/intermediate/set-signed", obj{"certificate": certificates[mount]}).Want(200)
 			}

@@ -84,7 +84,7 @@ var internalVariables = []string{"GROVE_STARTED_AGAIN", "GROVE_TEST_CLOCK_OFFSET
 
 // variableName matches the name of a variable in a call that reads it, and every other string
 // literal that has the form of one.
-var variableName = regexp.MustCompile(`(?:Setting\([^,()]*, |Getenv\()"([A-Z]+)"\)|"((?:K8S|[A-Z]+)(?:_[A-Z]+)+)"`)
+var variableName = regexp.MustCompile(`(?:Setting\([^,()]*, |Getenv\(|prefix \+ )"([A-Z]+)"[);]|"((?:K8S|[A-Z]+)(?:_[A-Z]+)+)"`)
 
 // variablesInSource returns the names of the variables that cmd/grove reads, without their prefix.
 func variablesInSource(t *testing.T) (names []string) {
