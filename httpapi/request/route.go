@@ -157,7 +157,7 @@ func (rt *Route) Resolve(rq *Context) (Operation, error) {
 	rq.Fields, rq.IgnoredFields, rq.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
 		rq.pathVariables())
 	if err == nil && op.Write && !op.StoresBody {
-		err = rq.RefuseUnlessConfigured(field.CheckIgnored(rq.Input.Data, rq.IgnoredFields))
+		err = field.CheckIgnored(rq.Input.Data, rq.IgnoredFields)
 	}
 	return op, err
 }

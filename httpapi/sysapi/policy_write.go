@@ -72,7 +72,7 @@ func decodePolicy(rq *request.Context, text string) (*fsm.PutPolicy, error) {
 		return nil, err
 	}
 	warnings, err := acl.Review(rq.Scope().LintAPI(), &p)
-	if err := cmp.Or(rq.RefuseUnlessConfigured(acl.CheckRestrictions(&p)), err); err != nil {
+	if err := cmp.Or(acl.CheckRestrictions(&p), err); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	rq.Warnings = append(rq.Warnings, warnings...)
@@ -89,20 +89,16 @@ func decodePolicyOptions(rq *request.Context, c *fsm.PutPolicy) error {
 	if sent := rq.Input.Data["cas"]; sent != nil {
 		c.CAS = new(int64(f.Integer("cas")))
 	}
-	var malformed error
 	switch text := f.Text("expiration"); {
 	case text == "" || text == time.Time{}.Format(time.RFC3339):
 	case c.TTL > 0:
-		malformed = apierror.BadRequest("cannot supply both 'expiration' and 'ttl' for policies")
+		return apierror.BadRequest("cannot supply both 'expiration' and 'ttl' for policies")
 	default:
-		if date, err := acl.ParseExpiration(text); err != nil {
-			malformed = apierror.BadRequest("field expiration: %v", err)
-		} else {
-			c.Policy.Expiration = rq.Clock().Calendar().InstantOfDate(date)
+		date, err := acl.ParseExpiration(text)
+		if err != nil {
+			return apierror.BadRequest("field expiration: %v", err)
 		}
-	}
-	if err := rq.RefuseUnlessConfigured(malformed); err != nil {
-		return err
+		c.Policy.Expiration = rq.Clock().Calendar().InstantOfDate(date)
 	}
 	if c.UsesOptions() {
 		return policyOptions.Check(rq.Node)
@@ -117,12 +113,6 @@ func checkPolicyOptions(rq *request.Context, c *fsm.PutPolicy) (err error) {
 }
 
 func writePolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error) {
-	if request.IsFromConfiguration(rq.Ctx) { // an elapsed expiration or a check-and-set must not stop the node
-		if err := checkPolicyOptions(rq, c); err != nil {
-			rq.Warn("Policy %s was not written: %v", request.QuoteName(c.Policy.Name), err)
-			return nil, nil
-		}
-	}
 	old, _ := findPolicy(rq) // a missing policy has no templates and no expiration
 	if err := rq.Commit(c); err != nil {
 		return nil, err
