@@ -16,7 +16,7 @@ func TestPolicyNameIsNoList(t *testing.T) {
 			t.Parallel()
 			s := apitest.NewServer(t)
 			s.Put(rootID, "sys/policies/acl/admin", obj{"policy": `path "sys/policies/acl/*" { capabilities = ["read"] }`}).Want(204)
-			s.Post(rootID, "auth/token/roles/r", obj{"disallowed_policies": "admin"}).Want(204)
+			s.Post(rootID, "auth/token/roles/r", obj{"allowed_policies_glob": "*", "disallowed_policies": "admin"}).Want(204)
 			forged := s.Post(rootID, "auth/token/create/r", obj{"policies": arr{"admin\x00default"}, "no_default_policy": true}).Want(200).Text("auth.client_token")
 			admin := s.Token(obj{"policies": arr{"admin"}})
 			if first == "admin" {

@@ -17,7 +17,7 @@ func TestPatternsOfATeamAreBounded(t *testing.T) {
 	team := root.child("team")
 	for _, in := range []tenant{root, team} {
 		in.set("auth/token/roles/allow", obj{"allowed_policies_glob": allowing})
-		in.set("auth/token/roles/deny", obj{"disallowed_policies_glob": globs})
+		in.set("auth/token/roles/deny", obj{"disallowed_policies_glob": globs, "allow_all_other_policies": true})
 		in.set("sys/mounts/pki", obj{"type": "pki"})
 		in.set("pki/root/generate/internal", obj{"common_name": "ca", "key_type": "ec", "ttl": "24h"})
 		in.set("pki/roles/shop", obj{"allowed_domains": allowing, "allow_glob_domains": true, "key_type": "ec", "ttl": "1m"})

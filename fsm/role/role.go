@@ -81,3 +81,10 @@ func Footprint(r Role) int {
 			r.AllowedPolicies, r.DisallowedPolicies, r.AllowedPoliciesGlob, r.DisallowedPoliciesGlob,
 			r.AllowedEntityAliases, r.TokenBoundCIDRs, r.BoundCIDRs)
 }
+
+// OnlyDisallows reports whether the role has disallowed policies and no allowed ones. It then gives
+// every other policy, whatever the creator of the token has.
+func (r *Role) OnlyDisallows() bool {
+	allows := len(r.AllowedPolicies)+len(r.AllowedPoliciesGlob) > 0
+	return !allows && len(r.DisallowedPolicies)+len(r.DisallowedPoliciesGlob) > 0
+}

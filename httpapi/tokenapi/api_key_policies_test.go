@@ -57,7 +57,7 @@ func TestACustomersKeyLacksTheRightsOfItsIssuer(t *testing.T) {
 
 func TestACustomersKeyInheritsNoPolicies(t *testing.T) {
 	s := newKeyServer(t)
-	for _, role := range []obj{{"allowed_policies": ""}, {"disallowed_policies": "admin"}} {
+	for _, role := range []obj{{"allowed_policies": ""}, {"disallowed_policies": "admin", "allow_all_other_policies": true}} {
 		s.Put(rootID, keyRole, role).Want(204)
 		for _, body := range []obj{nil, {"policies": arr{" "}, "no_default_policy": true}} {
 			s.Post(rootID, createKey, body).Want(400)

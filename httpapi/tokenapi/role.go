@@ -31,7 +31,7 @@ var RoleSchema = &engine.Schema{
 			{Name: "allowed_policies_glob", Kind: engine.Strings,
 				Help: "Patterns for further allowed policies, such as team-*."},
 			{Name: "disallowed_policies", Kind: engine.Strings,
-				Help: "Policies that tokens cannot have."},
+				Help: "Exceptions from the allowed policies and patterns, one of which the role then needs."},
 			{Name: "disallowed_policies_glob", Kind: engine.Strings,
 				Help: "Patterns for further disallowed policies."},
 		}},
@@ -58,6 +58,7 @@ var RoleSchema = &engine.Schema{
 	},
 	Compat: engine.Fields{
 		"period": engine.Seconds, "explicit_max_ttl": engine.Seconds, "bound_cidrs": engine.Strings,
+		allowOthersField: engine.Boolean,
 	},
 }
 
@@ -182,8 +183,18 @@ func setPlain(rq *request.Context, ro *tokenRole) error {
 	return nil
 }
 
-// setPolicies stores the policy and alias lists in lower case, like policy names.
+// allowOthersField lets a write make a role with role.Role.OnlyDisallows, as a migration must. The glob *
+// is no substitute there: with it, a request that names no policies does not get those of its creator.
+const allowOthersField = "allow_all_other_policies"
+
+var errOnlyDisallows = apierror.BadRequest("a role with disallowed policies and no allowed ones would give every " +
+	"other policy, also one that the creator of the token lacks: set allowed_policies, " +
+	"or allowed_policies_glob=* to allow all others")
+
+// setPolicies stores the policy and alias lists in lower case, like policy names. It refuses lists that
+// would lift the rule that a child has a subset of its parent's policies, unless the stored ones already do.
 func setPolicies(rq *request.Context, ro *tokenRole) error {
+	mayOnlyDisallow := ro.OnlyDisallows() || rq.Fields.Boolean(allowOthersField)
 	if rq.Fields.Has("allowed_policies") {
 		ro.AllowedPolicies = request.SanitizePolicies(rq.Fields.Strings("allowed_policies"), false)
 	}
@@ -199,6 +210,9 @@ func setPolicies(rq *request.Context, ro *tokenRole) error {
 	if rq.Fields.Has("allowed_entity_aliases") {
 		// Aliases are normalized like policy names.
 		ro.AllowedEntityAliases = engine.ParsePolicies(rq.Fields.Strings("allowed_entity_aliases"))
+	}
+	if ro.OnlyDisallows() && !mayOnlyDisallow {
+		return errOnlyDisallows
 	}
 	return nil
 }

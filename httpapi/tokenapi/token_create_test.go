@@ -177,8 +177,8 @@ func TestCreateWithRole(t *testing.T) {
 	create := func(name string, body obj) *apitest.Response { return s.Post(rootID, "auth/token/create/"+name, body) }
 	role("allowed", obj{"allowed_policies": "b,A"})
 	role("glob", obj{"allowed_policies_glob": "app-*"})
-	role("disallowed", obj{"disallowed_policies": "bad"})
-	role("badglob", obj{"disallowed_policies_glob": "ba*"})
+	role("disallowed", obj{"disallowed_policies": "bad", "allow_all_other_policies": true})
+	role("badglob", obj{"disallowed_policies_glob": "ba*", "allow_all_other_policies": true})
 	role("nodefault", obj{"allowed_policies": "a", "disallowed_policies": "default"})
 	role("nodefault2", obj{"allowed_policies": "a", "token_no_default_policy": true})
 	role("limits", obj{"token_num_uses": 5, "renewable": false, "path_suffix": "v-1", "orphan": true})

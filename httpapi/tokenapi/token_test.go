@@ -244,7 +244,7 @@ func TestRoles(t *testing.T) {
 		"Both 'token_explicit_max_ttl' and deprecated 'explicit_max_ttl' value supplied, ignoring the deprecated value",
 		"Given explicit max TTL of 2880000 is greater than system/mount allowed value of 2764800 seconds; until this is fixed attempting to create tokens against this role will result in an error")
 	s.Get(rootID, "auth/token/roles/r").Want(200).Is("data.period", 0).Is("data.token_period", 60).Is("data.bound_cidrs", nil).Is("data.token_bound_cidrs", arr{"10.0.0.1"})
-	s.Post(rootID, "auth/token/roles/r", obj{"renewable": nil, "period": nil, "allowed_policies": nil}).Want(204)
+	s.Post(rootID, "auth/token/roles/r", obj{"renewable": nil, "period": nil, "allowed_policies": nil, "disallowed_policies_glob": nil}).Want(204)
 	s.Get(rootID, "auth/token/roles/r").Want(200).Is("data.renewable", false).Is("data.token_period", 60).Is("data.allowed_policies", arr{})
 	s.Post(rootID, "auth/token/roles/r", obj{"orphan": false}).Want(204)
 	s.Get(rootID, "auth/token/roles/r").Want(200).Is("data.orphan", false).Is("data.token_period", 60)

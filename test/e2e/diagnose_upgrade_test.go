@@ -28,6 +28,10 @@ func TestDiagnoseAdviceFinishesAnUpgrade(t *testing.T) {
 grove write auth/token/roles/ci token_bind_certificate=true`)
 	o.mend("The role ci binds its tokens, but has unbound ones", "grove token revoke -mode=path auth/token/create/ci")
 
+	o.run(`grove namespace create red
+grove write -namespace=red auth/token/roles/jobs disallowed_policies=admin allow_all_other_policies=true`)
+	o.mend("has disallowed policies and no allowed ones", "", "POLICIES", "default")
+
 	o.run(`grove secrets enable -path=kv kv-v2; echo 'path "kv/payroll" { capabilities = ["deny"] }' | grove policy write old -`)
 	o.mend("has a deny that misses the secrets", `echo 'path "kv/+/payroll" { capabilities = ["deny"] }' >old.hcl`, "FILE", "old.hcl")
 

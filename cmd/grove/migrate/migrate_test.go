@@ -274,6 +274,22 @@ func TestStandInReplacesAnEarlierCopy(t *testing.T) {
 	p.Get(root, "auth/token/roles/r").Is("data.allowed_policies", []string{"guarded"})
 }
 
+func TestRoleThatOnlyDisallowsKeepsItsMeaning(t *testing.T) {
+	p := newPair(t)
+	p.writeOld("auth/token/roles/changed", obj{"allowed_policies": "a"})
+	p.copyExactly()
+	p.writeOld("auth/token/roles/changed", obj{"allowed_policies": "", "disallowed_policies": "bad", "allow_all_other_policies": true})
+	p.writeOld("auth/token/roles/new", obj{"disallowed_policies_glob": "ba*", "allow_all_other_policies": true})
+	p.copyExactly()
+	p.Put(root, "sys/policies/acl/issuer", obj{"policy": `path "auth/token/create/*" { capabilities = ["update"] }`}).Want(204)
+	issuer := p.Token(obj{"policies": []string{"issuer"}})
+	for _, path := range []string{"auth/token/create/changed", "auth/token/create/new"} {
+		p.Post(issuer, path, nil).Want(200).Is("auth.policies", []string{"default", "issuer"})
+		p.Post(issuer, path, obj{"policies": []string{"other"}}).Want(200)
+		p.Post(issuer, path, obj{"policies": []string{"bad"}}).Refused(400, "disallowed")
+	}
+}
+
 func TestStoppedDefaultPolicyStopsNewUsers(t *testing.T) {
 	p := newPair(t)
 	p.writeOld("sys/policies/acl/default", obj{"policy": uncopyablePolicy})

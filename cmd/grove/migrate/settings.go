@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 )
 
 var (
@@ -29,6 +30,9 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 	settings, err := m.withholdSettings(path, writableFields(old), present)
 	if err != nil {
 		return 0, err
+	}
+	if onlyDisallows(path, old) {
+		initial = allowOthers
 	}
 	want, err := m.rehearseSettings(path, settings, initial)
 	if err != nil {
@@ -67,7 +71,20 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 	if !m.mayUpdate(path, want.only(keys...).differences(present.only(keys...))...) {
 		return unchanged, nil
 	}
-	return updated, m.write(path, writeRoute(path, settings), withOneTwin(settings.pick(keys...)).asWrite(present))
+	body := withOneTwin(settings.pick(keys...)).asWrite(present)
+	if onlyDisallows(path, old) {
+		maps.Copy(body, allowOthers)
+	}
+	return updated, m.write(path, writeRoute(path, settings), body)
+}
+
+// allowOthers makes Grove accept a role for which onlyDisallows holds, so that the copy keeps its meaning.
+var allowOthers = object{"allow_all_other_policies": true}
+
+// onlyDisallows reports whether o is a token role with disallowed policies and no allowed ones.
+func onlyDisallows(path string, o object) bool {
+	hasList := func(name string) bool { return !isUnset(o[name]) || !isUnset(o[name+"_glob"]) }
+	return strings.HasPrefix(path, "auth/token/roles/") && hasList("disallowed_policies") && !hasList("allowed_policies")
 }
 
 // writableFields drops the fields of a read that only describe the object.

@@ -45,6 +45,7 @@ var checks = []check{
 	{name: "switches", state: checkSwitches, primaryOnly: true},
 	{name: "policies", state: checkPolicies, primaryOnly: true},
 	{name: "default-policy", state: checkDefaultPolicy, primaryOnly: true},
+	{name: "token-roles", state: checkTokenRoles, primaryOnly: true},
 	{name: "emergency-rights", state: checkEmergencyRights, primaryOnly: true},
 	{name: "unbound-tokens", state: checkUnboundTokens, obstacle: func(f *facts) error { return f.unboundErr }, primaryOnly: true},
 	{name: "login-roles", state: checkLoginRoles, obstacle: func(f *facts) error { return f.loginRoleErr }, primaryOnly: true},

@@ -67,6 +67,7 @@ func TestChecks(t *testing.T) {
 		"missed drills":   {"drill", warning, func(f *facts) { f.now, f.archive.Drills.Interval = f.now.Add(3*day), day }},
 		"parked lease":    {"revocations", critical, func(f *facts) { f.metrics.Revocations.Parked = 1 }},
 		"missing right":   {"revocations", warning, func(f *facts) { f.missingRights = []missingRight{{"db/config/a", "b"}} }},
+		"open role":       {"token-roles", warning, func(f *facts) { f.openRoles = []location{{"red/", "jobs"}} }},
 		"direct callback": {"login-roles", warning, func(f *facts) { f.directCallbackRoles = []string{"auth/oidc/role/a"} }},
 		"expired issuer":  {"issuers", critical, func(f *facts) { f.issuers = []issuer{{certificate: new(x509.Certificate)}} }},
 		"lost namespace":  {"restored-keys", warning, func(f *facts) { f.restoreTraces.lost = []string{"lost-1"} }},

@@ -52,7 +52,8 @@ type facts struct {
 	archive      fsm.ArchiveConfig
 	switchesOff  []fsm.Switch
 	policies     []policy.Policy
-	hiddenRules  []policyLocation
+	hiddenRules  []location
+	openRoles    []location
 	memory       fsm.MemoryStatus
 	metrics      fsm.Metrics
 	plugins      catalog.Table
@@ -117,6 +118,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	n.View(f.readSettings)
 	f.policies = n.Policies()
 	f.hiddenRules = findHiddenRules(n)
+	f.openRoles = findOpenRoles(n)
 	f.missingSecrets = acl.PoliciesMissingSecrets(n.Root().LintAPI(), f.policies, "")
 	f.withoutOrigin, f.originErr = origins.get(n)
 	f.plugins, f.pluginUses = pluginuse.Read(n.View)

@@ -9,17 +9,17 @@ import (
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
-// policyLocation names a policy of any namespace.
-type policyLocation struct {
+// location names a policy or a token role of any namespace.
+type location struct {
 	namespace string // its path, or "" for the root namespace
 	name      string
 }
 
 // findHiddenRules returns the policies of all namespaces that a write of their own text would change.
-func findHiddenRules(n request.Cluster) (found []policyLocation) {
+func findHiddenRules(n request.Cluster) (found []location) {
 	for _, p := range n.All().Policies() {
 		if acl.HasHiddenRules(p.Text) {
-			found = append(found, policyLocation{n.NamespacePath(namespace.Of(p.Name)), namespace.NameOf(p.Name)})
+			found = append(found, location{n.NamespacePath(namespace.Of(p.Name)), namespace.NameOf(p.Name)})
 		}
 	}
 	return found
