@@ -74,6 +74,7 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&core.CreateToken{Budgets: []budget.Limits{{WarnPercent: 8, KeptPeriods: 9}}}, "\x0a\x81\xa2\x04\x08\x05\x09"},
 		{&core.ResizeBudget{WarnPercent: new(uint8(1)), KeptPeriods: new(uint8(2))}, "\x07\x01\x08\x02"},
 		{&core.CreateToken{Token: token.Record{Login: token.Login{Origin: "o"}}}, "\x15\xa1\x18\x30\x61o"},
+		{&core.CreateToken{Token: token.Record{Login: token.Login{NamedOnly: true}}}, "\x15\xa1\x18\x31\xf5"},
 		{&core.Transact{Renew: &core.Renewal{Data: "d"}}, "\x08\x61d"},
 		{&leases.RenewLease{Last: true}, "\x05\xf5"},
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{Lockout: mount.Lockout{ByDefault: true}}}}, "\x06\xa1\x05\xf5"},

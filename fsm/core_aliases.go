@@ -260,6 +260,7 @@ const (
 	MemoryOK                 = core.MemoryOK
 	MigrationVersion         = core.MigrationVersion
 	MinMemoryBudget          = core.MinMemoryBudget
+	NamedOnlyVersion         = core.NamedOnlyVersion
 	NoSession                = core.NoSession
 	NotFound                 = core.NotFound
 	OutcomeUnknown           = core.OutcomeUnknown

@@ -136,6 +136,7 @@ func (w *Writer) login(k byte, l *token.Login) {
 	w.Text(46, string(l.Account))
 	w.Bool(47, l.Bound)
 	w.Text(48, string(l.Origin))
+	w.Bool(49, l.NamedOnly)
 	w.EndMap(outer)
 }
 
@@ -160,6 +161,8 @@ func (r *Reader) login(l *token.Login) {
 			l.Bound = r.Bool()
 		case 48:
 			l.Origin = token.Origin(r.Text())
+		case 49:
+			l.NamedOnly = r.Bool()
 		default:
 			r.ok = false
 		}

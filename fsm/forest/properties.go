@@ -186,9 +186,10 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 // appendLogin appends the texts of a login. It always writes the first three. Of the others, it
 // omits the trailing empty ones.
 func appendLogin(b []byte, l *token.Login) []byte {
-	const boundMark = "b"
+	const mark = "b"
 	texts := [...]string{
-		l.Mount, l.Entity, l.Data, l.Creators, string(l.Proof), l.Issuers, string(l.Account), boundMark[:bit(l.Bound)],
+		l.Mount, l.Entity, l.Data, l.Creators, string(l.Proof), l.Issuers, string(l.Account),
+		mark[:bit(l.Bound)], mark[:bit(l.NamedOnly)],
 	}
 	n := len(texts)
 	for n > 3 && texts[n-1] == "" {
@@ -344,6 +345,7 @@ func (d *decoder) login() (l token.Login) {
 	}
 	if !d.done() {
 		l.Issuers, l.Account, l.Bound = d.text(), token.PackedAccount(d.optionalText()), d.optionalText() != ""
+		l.NamedOnly = d.optionalText() != ""
 	}
 	return l
 }

@@ -163,7 +163,7 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 		case reflect.Uint8, reflect.Uint32, reflect.Uint64:
 			f.SetUint(uint64(i + 1))
 		case reflect.Struct:
-			f.Set(reflect.ValueOf(token.Login{Mount: "m", Entity: "e", Data: "d", Creators: "c", Proof: "p", Issuers: "i", Account: "a", Bound: true}))
+			f.Set(reflect.ValueOf(token.Login{Mount: "m", Entity: "e", Data: "d", Creators: "c", Proof: "p", Issuers: "i", Account: "a", Bound: true, NamedOnly: true}))
 		case reflect.Pointer:
 			f.Set(reflect.ValueOf(&token.Inherited{DisplayName: "n", Meta: map[string]string{"c": "d"}}))
 		default:

@@ -35,6 +35,11 @@ type Login struct {
 	// Origin has the credentials that led to the token. It is empty if they can be derived from the
 	// parent, and for a login with a credential that Grove has not issued.
 	Origin Origin `cbor:"48,keyasint,omitempty"`
+	// NamedOnly reports that the request for this token or for an ancestor has named policies. The
+	// policies of the entity and its groups then only restrict the token, like those outside of a scope.
+	// Unlike a scope, the mark spares the policies that a role or sudo gives to a descendant. Like Proof,
+	// it belongs to Record.ProvenEntity.
+	NamedOnly bool `cbor:"49,keyasint,omitempty"`
 }
 
 // IsZero reports whether the token has neither a login nor an entity.
@@ -82,10 +87,17 @@ func (l Login) CountEntities() (n int) {
 // is empty.
 func (l Login) ForChild(entity string) Login {
 	if entity == "" || entity == l.Entity {
-		return Login{Entity: l.Entity, Creators: l.Creators, Issuers: l.Issuers, Bound: l.Bound}
+		return Login{Entity: l.Entity, Creators: l.Creators, Issuers: l.Issuers, Bound: l.Bound, NamedOnly: l.NamedOnly}
 	}
 	others := slices.DeleteFunc(slices.Collect(l.Entities), func(id string) bool { return id == entity })
 	return Login{Entity: entity, Creators: strings.Join(others, " ")}
+}
+
+// PassesNamedOnly reports whether made, a new token whose creator has the Login l, inherits the mark
+// NamedOnly. The entity and the limits of made must already be set.
+func (l Login) PassesNamedOnly(made *Record) bool {
+	hasOwnEntity := made.Login.Entity != "" && made.Login.Entity != l.Entity
+	return l.NamedOnly && !hasOwnEntity && made.ProvenEntity() != ""
 }
 
 // IssuersWith returns l.Issuers with the entities of holder added, except those that l has itself.

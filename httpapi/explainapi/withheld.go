@@ -22,6 +22,8 @@ func withheldGroupObstacle(q *question) *Refusal {
 		r.Message = "a group that grants nothing to this token still restricts it"
 		if len(q.subject.policies.Scope) > 0 {
 			r.Message = "a policy outside of the token's scope still restricts it"
+		} else if q.subject.policies.NamedOnly {
+			r.Message = "a policy of the token's entity or groups grants nothing to it, but still restricts it"
 		}
 		if i := slices.IndexFunc(x.Rules, func(m acl.MatchedRule) bool { return m.Decides }); i >= 0 && !x.Allowed {
 			r.Message += fmt.Sprintf(": see the rule for %s in the policy %s, line %d",
@@ -32,17 +34,19 @@ func withheldGroupObstacle(q *question) *Refusal {
 	return nil
 }
 
-// LoginDeny is the reason for a refusal by a deny of the login behind a collected token.
+// LoginDeny is the reason for a refusal by a deny of the login behind a token.
 const LoginDeny acl.Reason = "login_deny"
 
 func loginDenyObstacle(q *question) *Refusal {
 	for _, limit := range q.subject.policies.Denying {
 		x := limit.Explain(q.anyCase(), q.aclRequest())
 		if x.Reason == acl.DenyRule || x.Reason == acl.DenyWithoutValue {
-			return &Refusal{
-				Kind: LoginDeny, Policies: limit.Names, Rules: q.readable(x.Rules),
-				Message: "a policy of the login that has asked for this token denies the path, and no offer lifts that",
+			r := &Refusal{Kind: LoginDeny, Policies: limit.Names, Rules: q.readable(x.Rules)}
+			r.Message = "a policy of the login that has asked for this token denies the path, and no offer lifts that"
+			if q.subject.policies.NamedOnly {
+				r.Message = "a policy of the login from which this token descends denies the path"
 			}
+			return r
 		}
 	}
 	return nil
@@ -61,5 +65,9 @@ func warnOfWithheldPolicies(rq *request.Context, p *request.TokenPolicies) {
 func warnOfScope(rq *request.Context, p *request.TokenPolicies) {
 	if len(p.Scope) > 0 {
 		rq.Warn("only the policies of the token's scope grant anything to it: %s", request.ListNames(p.Scope))
+	}
+	if p.NamedOnly {
+		rq.Warn("the policies of the token's entity and groups grant nothing to it, because policies were named " +
+			"for it or for an ancestor: name all that it needs")
 	}
 }

@@ -46,7 +46,7 @@ func callerClaims(
 	case !ofEntity && rq.Caller.Type == token.Batch:
 		return nil, apierror.BadRequest("a batch token has no accessor to be the subject: use a service token")
 	}
-	if len(rq.Caller.Constraints.Scope()) > 0 { // as in an introspection
+	if request.HidesGroups(&rq.Caller) {
 		entity.HideGroups()
 	}
 	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)

@@ -88,7 +88,7 @@ func (n *Node) loginOf(rec *token.Record, now token.Instant) (login token.Record
 // PersonOf returns the entity of a login, or of the token of its sign-in, as applications see it.
 func (n *Node) PersonOf(rec *token.Record) *EntityValues {
 	person := n.EntityValues(rec)
-	if len(rec.Constraints.Scope()) > 0 { // as in an introspection
+	if HidesGroups(rec) {
 		person.HideGroups()
 	}
 	return person

@@ -19,8 +19,9 @@ import (
 // files from building an ACL.
 //
 // withheld lists the policies that restrict the token but grant it nothing: those of the groups that
-// fsm.ScopeView.WithholdGroups takes away, and those outside of the token's scope. A request must be
-// allowed both with and without the withheld policies, so only their denies take effect.
+// fsm.ScopeView.WithholdGroups takes away, those outside of the token's scope, and those of the entity
+// of a token with token.Login.NamedOnly. A request must be allowed both with and without the withheld
+// policies, so only their denies take effect.
 //
 // The function runs under the state machine's lock for every request. Callers must not modify the
 // results.
@@ -35,6 +36,16 @@ func (n *Node) effectivePolicies(v fsm.ScopeView, rec *token.Record) (names, wit
 
 // unscopedPolicies is effectivePolicies before the scope of the token is applied.
 func (n *Node) unscopedPolicies(v fsm.ScopeView, rec *token.Record) (names, withheld []string) {
+	names, withheld = n.heldPolicies(v, rec)
+	if !rec.Login.NamedOnly {
+		return names, withheld
+	}
+	_, withheld = splitByScope(n.PolicyUnion(names, withheld), rec.Policies)
+	return rec.Policies, withheld
+}
+
+// heldPolicies is unscopedPolicies as if the token lacked token.Login.NamedOnly.
+func (n *Node) heldPolicies(v fsm.ScopeView, rec *token.Record) (names, withheld []string) {
 	if rec.Access().Kind == token.SignIn { // it has the person's entity, but none of her rights
 		return nil, nil
 	}
@@ -75,12 +86,13 @@ type rights struct {
 	scopes [][]string
 	// unscoped holds the policies that would apply without any scope. It is set only with scopes.
 	unscoped []string
-	// denying holds lists of policies of which only the denies count; see deniesOfLogin.
+	// denying holds lists of policies of which only the denies count; see deniesOfLogin and effectiveRights.
 	denying [][]string
 	// creator is the entity for the ceilings with token.Ceiling.OfCreator, or "". The next fields hold
 	// the proof of the login, and the effectivePolicies of that entity.
 	creator                       string
 	creatorProof                  token.PackedProof
+	creatorNamedOnly              bool
 	creatorNames, creatorWithheld []string
 }
 
@@ -94,6 +106,12 @@ func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) 
 		r.unscoped, _ = n.unscopedPolicies(v, rec)
 	}
 	r.names, r.withheld = n.effectivePolicies(v, rec)
+	if rec.Login.NamedOnly {
+		// Among all withheld policies, the deny of a proven group could yield to the rule of an unproven one.
+		if proven, unproven := n.heldPolicies(v, rec); len(unproven) > 0 {
+			r.denying = [][]string{proven}
+		}
+	}
 	if rec.Limits == "" {
 		return r
 	}
@@ -124,11 +142,12 @@ func (n *Node) deniesOfLogin(v fsm.ScopeView, rec *token.Record) [][]string {
 
 func (n *Node) setCreator(r *rights, v fsm.ScopeView, rec *token.Record) {
 	r.creator, r.creatorProof = rec.Limits.Summary().Creator, rec.Login.Proof
+	r.creatorNamedOnly = rec.Login.NamedOnly
 	r.creatorNames, r.creatorWithheld = n.effectivePolicies(v, r.creatorRecord())
 }
 
 func (r *rights) creatorRecord() *token.Record {
-	return &token.Record{Login: token.Login{Entity: r.creator, Proof: r.creatorProof}}
+	return &token.Record{Login: token.Login{Entity: r.creator, Proof: r.creatorProof, NamedOnly: r.creatorNamedOnly}}
 }
 
 // creatorValues returns the values for the templates of the creator's ceilings, nil without those.
@@ -329,10 +348,13 @@ type TokenPolicies struct {
 	// creator; see effectivePolicies.
 	Withheld      []TokenPolicies
 	WithheldNames []string
-	// Denying holds the lists of the login behind a collected token. Only their denies count.
+	// Denying holds lists of the login behind a collected token, or behind one with NamedOnly. Only their
+	// denies count.
 	Denying []TokenPolicies
 	// Scope is that of the token. WithheldNames lacks the policies outside of it.
 	Scope []string
+	// NamedOnly is that of the token's login. WithheldNames is then empty.
+	NamedOnly bool
 }
 
 // TokenPolicies returns the policies from which TokenACL compiles the ACL of a token.
@@ -348,7 +370,10 @@ func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 		p.Withheld = p.describe(loaded.withheld, creator)
 		p.Denying = p.describe(loaded.denying, creator)
 		p.Scope = rec.Constraints.Scope()
-		p.WithheldNames = WithinScope(r.withheld, p.Scope)
+		p.NamedOnly = rec.Login.NamedOnly
+		if !p.NamedOnly {
+			p.WithheldNames = WithinScope(r.withheld, p.Scope)
+		}
 	})
 	return p
 }

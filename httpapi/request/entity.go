@@ -147,7 +147,7 @@ func (es Entities) withinMetadataBounds(pairs map[string]string) map[string]stri
 
 // IdentityPolicies returns the policies that a token has through its entity and its groups.
 func (n *Node) IdentityPolicies(rec *token.Record) []string {
-	if rec.Login.Entity == "" || rec.Access().Kind == token.SignIn {
+	if rec.Login.Entity == "" || rec.Login.NamedOnly || rec.Access().Kind == token.SignIn {
 		return nil
 	}
 	// The view moves names to the heap, so it is declared after the early return.

@@ -31,7 +31,7 @@ func (o Origins) GuardCredentials(target func(fsm.IdentityView) (identity.Entity
 	switch {
 	case isOnlyBoundLogin(c), !hasOwner(c):
 	case o.rq.Auth.Decision.Sudo && !isConfined(c):
-	case o.callerIsLimited() && target != nil && o.callerComesFrom(target):
+	case (c.Login.NamedOnly || o.callerIsLimited()) && target != nil && o.callerComesFrom(target):
 		return errOwnCredentials
 	case o.isGrantedByTemplate():
 		return errOwnCredentials
@@ -47,15 +47,16 @@ func (o Origins) GuardCredentials(target func(fsm.IdentityView) (identity.Entity
 // its owner. Second, if that token is limited, its credential logs in as nobody, because a login
 // method can give the owner's policies to any name.
 //
-// Without fsm.SwitchSignedLogins, only the first rule holds, and only for narrowed tokens. The bar
-// for a caller with constraints does not depend on the switch.
+// Without fsm.SwitchSignedLogins, only the first rule holds, and only for tokens that are narrowed or
+// have only named policies. The bar for a caller with constraints does not depend on the switch.
 func (o Origins) LoginBar(asOwner bool) engine.LoginBar {
 	rq := o.rq
 	c, enforced := &rq.Caller, rq.Node.Enforces(fsm.SwitchSignedLogins)
+	isNarrowed := c.Limits.Narrowed() || c.Login.NamedOnly
 	switch {
 	case c.Constraints != "" && (asOwner || !isOnlyBoundLogin(c)): // a new login would lack the constraints
 		return engine.BarAll
-	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c), !enforced && !c.Limits.Narrowed():
+	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c), !enforced && !isNarrowed:
 		return engine.NoBar
 	case enforced && o.callerIsLimited(), hasOwner(c) && (asOwner || o.isGrantedByTemplate()):
 		return engine.BarAll

@@ -1,6 +1,16 @@
 package request
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// HidesGroups reports whether other systems must not see the groups of a token, because only some
+// policies grant to it. A system that decides by groups would grant it more.
+func HidesGroups(rec *token.Record) bool {
+	return rec.Login.NamedOnly || len(rec.Constraints.Scope()) > 0
+}
 
 // WithinScope returns the policies that a sorted scope names. An empty scope names all of them.
 func WithinScope(policies, scope []string) []string {

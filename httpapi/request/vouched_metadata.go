@@ -193,8 +193,8 @@ func foldKey(key string) string {
 }
 
 // VouchedOwner returns the owner of a token for a system that may decide by it. As with policies, a
-// token with inline rules or a scope shows no groups, and no token shows a group that grants
-// nothing to it.
+// token with inline rules, a scope or named policies shows no groups, and no token shows a group
+// that grants nothing to it.
 func (n *Node) VouchedOwner(rec *token.Record) (owner fsm.Owner) {
 	if rec.Login.Entity != "" {
 		n.root().View(func(v fsm.ScopeView) { owner = v.ProvenOwner(rec.Login) })
@@ -202,7 +202,7 @@ func (n *Node) VouchedOwner(rec *token.Record) (owner fsm.Owner) {
 	if home := rec.Namespace(); home != namespace.Root {
 		owner = ownerIn(home, owner)
 	}
-	if rec.Limits.Summary().RuleSets > 0 || len(rec.Constraints.Scope()) > 0 {
+	if rec.Limits.Summary().RuleSets > 0 || HidesGroups(rec) {
 		owner.Groups = nil
 	}
 	return owner

@@ -249,7 +249,7 @@ func (t *takeover) countsForCaller() bool {
 func (t *takeover) hasCeilingsOfCaller() bool {
 	caller, target := &t.rq.Caller, t.target
 	own, its := caller.Limits.Unpack(), target.Limits.Unpack()
-	if target.ProvenEntity() != caller.ProvenEntity() || target.Login.Proof != caller.Login.Proof {
+	if target.ProvenEntity() != caller.ProvenEntity() || !t.hasProofOfCaller() {
 		return false
 	}
 	lists := append(its.Ceilings, token.Ceiling{Policies: target.Policies})
@@ -270,9 +270,14 @@ func (t *takeover) callerHasPolicies() bool {
 // that entity, counts only if the caller has sudo at path.
 func (t *takeover) inheritsEntity(path string) bool {
 	caller := &t.rq.Caller
-	its := &t.target.Login
-	sameLogin := its.Entity == caller.Login.Entity && its.Proof == caller.Login.Proof
+	sameLogin := t.target.Login.Entity == caller.Login.Entity && t.hasProofOfCaller()
 	return sameLogin && (t.descendant || t.rq.Scope().HasSudo(caller, path))
+}
+
+// hasProofOfCaller reports whether an entity grants the target no more than it would grant the caller.
+func (t *takeover) hasProofOfCaller() bool {
+	own, its := &t.rq.Caller.Login, &t.target.Login
+	return its.Proof == own.Proof && (its.NamedOnly || !own.NamedOnly)
 }
 
 // tokenAliasOf returns the name of an entity at the token store, "" if it has none.

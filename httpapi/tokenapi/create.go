@@ -57,6 +57,8 @@ type tokenDraft struct {
 	ownCustomer string
 	// asked holds the constraints that the request adds. Those of rec include the creator's.
 	asked token.Constraints
+	// ofEntity holds the named policies that the creator has only through its entity or its groups.
+	ofEntity []string
 }
 
 // draftToken describes the token that a request to path asks for, without its ID. The checks run in
@@ -69,7 +71,7 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 		d.checkNamespace, d.checkKind, d.checkExchange, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames,
 		d.markChildOfConsent, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
 		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.withholdIssuer, d.inheritLimits,
-		d.bindToCreator, d.constrain,
+		d.bindToCreator, d.withholdUnnamed, d.constrain,
 		d.inheritProof, d.chooseUsageTracking, d.inheritCustomer,
 	} {
 		if err := step(); err != nil {
@@ -92,6 +94,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	if d.rec.Type == token.Batch {
 		return d.issueBatch()
 	}
+	d.bindToRun()
 	chosen := d.id != ""
 	if err := d.assignID(); err != nil {
 		return nil, err

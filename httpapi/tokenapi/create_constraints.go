@@ -30,8 +30,10 @@ func (d *tokenDraft) constrain() (err error) {
 			return apierror.BadRequest("field audience: want 1 to %d names, or leave the field out", token.MaxAudience)
 		}
 	}
-	if d.asked.Scope, err = d.parseScope(); err != nil {
-		return err
+	if rq.Fields.Has("scope") {
+		if d.asked.Scope, err = d.parseScope(); err != nil {
+			return err
+		}
 	}
 	if x := rq.Input.Exchange; x != nil {
 		d.asked = x.Constraints
@@ -51,9 +53,6 @@ func (d *tokenDraft) constrain() (err error) {
 
 // parseScope returns the policies of the field scope. A scope grants nothing, so it may name any policy.
 func (d *tokenDraft) parseScope() ([]string, error) {
-	if !d.rq.Fields.Has("scope") {
-		return nil, nil
-	}
 	scope := request.SanitizePolicies(d.rq.Fields.Strings("scope"), false)
 	switch {
 	case len(scope) == 0 || len(scope) > token.MaxScope:

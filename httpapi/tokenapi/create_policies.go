@@ -11,6 +11,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
+var errNoSubset = apierror.BadRequest("child policies must be subset of parent")
+
 // choosePolicies decides which policies the token gets.
 //
 // "default" is added first, checked with the others, and removed last if the caller opted out. This
@@ -43,14 +45,9 @@ func (d *tokenDraft) choosePolicies() error {
 	case rq.Auth.Decision.Sudo:
 		addDefault = wantDefault
 	default:
-		held := caller.Policies
-		if !slices.IsSorted(held) {
-			held = slices.Sorted(slices.Values(held))
-		}
-		for _, p := range request.SanitizePolicies(asked, false) {
-			if _, found := slices.BinarySearch(held, p); !found {
-				return apierror.BadRequest("child policies must be subset of parent")
-			}
+		asked, d.ofEntity = splitByHolding(request.SanitizePolicies(asked, false), caller.Policies)
+		if len(d.ofEntity) > 0 && !containsAll(rq.Node.IdentityPolicies(caller), d.ofEntity) {
+			return errNoSubset
 		}
 		addDefault = wantDefault && caller.HasPolicy(policy.Default)
 	}
@@ -63,6 +60,56 @@ func (d *tokenDraft) choosePolicies() error {
 		return apierror.BadRequest("%v", refusal.New(refusal.RootPolicyInNamespace))
 	}
 	return request.CheckPolicies(ps, caller.HasPolicy(policy.Root))
+}
+
+// splitByHolding returns the names that are in held, and the others.
+func splitByHolding(names, held []string) (own, others []string) {
+	if !slices.IsSorted(held) {
+		held = slices.Sorted(slices.Values(held))
+	}
+	for _, name := range names {
+		if _, found := slices.BinarySearch(held, name); found {
+			own = append(own, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return own, others
+}
+
+func containsAll(held, names []string) bool {
+	_, others := splitByHolding(names, held)
+	return len(others) == 0
+}
+
+// withholdUnnamed keeps the entity and the groups of the creator from granting more than the request
+// names. The fields entity_alias and scope name such rights too.
+//
+// The token normally gets token.Login.NamedOnly. A scope would also confine it, and would cut the policies
+// that token roles give to its descendants. It therefore gets one only where the mark cannot serve: for a
+// named policy of the entity, which the token must lose when the entity does, and below fsm.NamedOnlyVersion.
+func (d *tokenDraft) withholdUnnamed() error {
+	rq, rec := d.rq, &d.rec
+	rec.Login.NamedOnly = rq.Caller.Login.PassesNamedOnly(rec)
+	inheritsEntity := rec.Login.Entity != "" && d.entityAlias() == ""
+	namesPolicies := len(rq.Fields.Strings("policies")) > 0
+	needsScope := len(d.ofEntity) > 0
+	switch {
+	case needsScope && !inheritsEntity:
+		return apierror.BadRequest("child policies must be subset of parent: you have %s through your entity or a "+
+			"group, and this token would lack your entity: create a child, or use a role that allows the policy",
+			request.ListNames(d.ofEntity))
+	case !namesPolicies, !inheritsEntity, rq.Fields.Has("scope"), rec.HasPolicy(policy.Root):
+	case !needsScope && rq.Node.SupportsVersion(fsm.NamedOnlyVersion):
+		rec.Login.NamedOnly = true
+	case needsScope || !containsAll(rec.Policies, rq.Node.IdentityPolicies(rec)):
+		named := rq.Node.PolicyUnion(rec.Policies, d.ofEntity)
+		d.asked.Scope = request.WithinScope(named, rq.Caller.Constraints.Scope())
+		if len(d.asked.Scope) == 0 { // an empty scope would admit all policies
+			return apierror.BadRequest("field policies: name a policy that grants something to your token")
+		}
+	}
+	return nil
 }
 
 // restricts reports whether the role has lists of allowed or disallowed policies.

@@ -203,7 +203,7 @@ type excessCache struct {
 }
 
 func (c *excessCache) of(rec *token.Record) *acl.Excess {
-	key := fmt.Sprintf("%q %q %q %s", rec.Policies, rec.Login.Entity, rec.Login.Proof, rec.Limits)
+	key := fmt.Sprintf("%q %q %q %t %s", rec.Policies, rec.Login.Entity, rec.Login.Proof, rec.Login.NamedOnly, rec.Limits)
 	excess, ok := c.known[key]
 	if ok {
 		return excess

@@ -67,6 +67,8 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 		return nil, apierror.BadRequest("invalid lease ID")
 	case rec.FromLogin():
 		return renewLogin(rq, id, rec)
+	case belongsToOtherRun(rq, rec):
+		return showUnrenewed(rq, id, rec)
 	}
 	if err := rq.Node.Adopter.Renew(rq, rec.Accessor, rq.Fields.Seconds("increment")); err != nil {
 		return nil, err

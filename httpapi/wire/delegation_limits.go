@@ -40,6 +40,10 @@ const NarrowedRoot = "root(narrowed)"
 // "survivors", it asks the revocation of a token to say what it leaves alive.
 const DescribeHeader = "X-Grove-Describe"
 
+// RunHeader carries a random text that only one `grove run` knows. If the creation of a token has the
+// header, only a renewal with the same text extends that token.
+const RunHeader = "X-Grove-Run"
+
 // NewTokenLimits holds the fields of a lookup that restrict a token beyond its policies and its TTL.
 type NewTokenLimits struct {
 	Constraints

@@ -294,7 +294,7 @@ grove write auth/token/create scope=   # refused: want 1 to 64 policies
 `)
 }
 
-func TestRunPolicySetsNoScopeIfTheEntityHasNothingToCut(t *testing.T) {
+func TestRunPolicyLeavesTokenRolesTheirPolicies(t *testing.T) {
 	t.Parallel()
 	start(t, 1).NewPage().RunChecked(runLoginSetup + `echo 'path "auth/token/create*" { capabilities = ["update"] }' | grove policy write ci -
 grove write auth/token/roles/deploy allowed_policies=reader orphan=true
@@ -336,16 +336,14 @@ test "$(VAULT_TOKEN=` + c.Root + ` grove list -format=json auth/token/accessors 
 `)
 }
 
-func TestRunTakesBackALongerTTL(t *testing.T) {
+func TestCommandOfARunCannotExtendItsToken(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
-	j := c.startJob(c.NewPage(),
-		"exec grove run -ttl="+renewedTTL.String()+` -- sh -c 'grove token renew -increment=24h; echo got: $VAULT_TOKEN; cat'`)
-	token := j.awaitLine("got:")
-	c.Await("the token has its TTL again", func() bool {
-		found := c.Write("auth/token/lookup", map[string]any{"token": token})
-		return dataOf(found)["ttl"].(float64) <= renewedTTL.Seconds()
-	})
+	start(t, 1).NewPage().RunChecked(`grove write auth/token/roles/bare allowed_policies=default orphan=true
+for flag in -ttl=1m -role=bare; do
+left=$(grove run $flag -- sh -c 'grove token renew -increment=24h >/dev/null 2>&1 && grove token lookup -field=ttl')
+test "$left" -le 60
+done
+`)
 }
 
 func TestRunThroughCachingAgent(t *testing.T) {

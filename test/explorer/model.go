@@ -113,6 +113,7 @@ type token struct {
 	mayLackPolicies bool
 	owner           *entity // the token stops with it; nil if the token is detached
 	hasIdentity     bool    // the policies of the owner's groups apply
+	namedOnly       bool    // those policies only deny, because policies were named for it or an ancestor
 	proof           proof
 	ceiling         *token // the creator, if its rights limit this token
 	rateHolder      *token // the token for which a rate limit counts the requests
@@ -302,7 +303,7 @@ func (m *model) rightsOf(t *token) rights {
 				continue
 			}
 			denies |= m.policy(g.policy).denies
-			if t.proof.covers(t.owner)&g.group != 0 {
+			if !t.namedOnly && t.proof.covers(t.owner)&g.group != 0 {
 				grants |= m.grantsTo(t, g.policy)
 			}
 		}

@@ -23,6 +23,9 @@ var plantedBugs = []plantedBug{
 	{"scope-sheds-denies", "the denies of the policies outside of a scope do not hold", "[payroll]", []edit{
 		{"httpapi/request/effective_policies.go", "if len(outside) > 0 {", "if !PLANTED && len(outside) > 0 {"},
 	}},
+	{"named-child-keeps-groups", "a child with named policies has those of its groups too", "lacks the right", []edit{
+		{"httpapi/request/effective_policies.go", "if !rec.Login.NamedOnly {", "if PLANTED || !rec.Login.NamedOnly {"},
+	}},
 	{"audience-ignored", "every service accepts a token with an audience", "another audience", []edit{
 		{"httpapi/request/gate.go", "err != nil || a.Audience == nil {", "err != nil || PLANTED || a.Audience == nil {"},
 	}},

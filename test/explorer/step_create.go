@@ -64,9 +64,9 @@ func (g *generator) policiesOption(r *role) option {
 	if r != nil && r.policies != nil && g.percent(85) {
 		names = []string{pick(g, r.policies...)}
 	}
-	return option{
-		object{"policies": names}, func(t *token, _ time.Time) { t.policies, t.mayLackPolicies = names, false },
-	}
+	return option{object{"policies": names}, func(t *token, _ time.Time) {
+		t.policies, t.mayLackPolicies, t.namedOnly = names, false, true
+	}}
 }
 
 var optionKinds = []struct {
@@ -223,7 +223,7 @@ func (c creation) simpler() (steps []step) {
 func (c creation) token(m *model, creator *token, noParent bool) *token {
 	t := &token{
 		policies: creator.policies, mayLackPolicies: true, owner: creator.owner, hasIdentity: creator.hasIdentity,
-		proof:   creator.proof,
+		proof: creator.proof, namedOnly: creator.namedOnly,
 		ceiling: creator, rateHolder: creator.rateHolder, limits: creator.limits, role: c.role, madeWith: c.needs(),
 		maxEnd:     m.now.Add(systemMaxTTL),
 		tokenState: tokenState{parent: creator, end: m.now.Add(systemMaxTTL), uses: unlimited},

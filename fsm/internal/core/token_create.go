@@ -84,6 +84,7 @@ func (c *CreateToken) Apply(m *Machine, x *ApplyContext) Result {
 		return r
 	}
 	m.Tokens.assignProof(&create.Token, x)
+	m.Tokens.assignNamedOnly(&create.Token, c.Token.Login.NamedOnly, x)
 	m.Tokens.assignOrigin(&create.Token, c.Token.Login.Origin, x)
 	return m.createInBudgets(&create, x)
 }

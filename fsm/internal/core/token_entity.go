@@ -132,6 +132,19 @@ func (m *Machine) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok
 	return r, true
 }
 
+// NamedOnlyVersion is the cluster version from which a token may have token.Login.NamedOnly.
+const NamedOnlyVersion = 11
+
+// assignNamedOnly marks a new token if the proposer asks for it, or if the token inherits the mark. The
+// entity and the limits of the token must be complete.
+func (ts *Tokens) assignNamedOnly(rec *token.Record, asked bool, x *ApplyContext) {
+	if !ts.Meta.Supports(NamedOnlyVersion) || x.Caller == 0 || !mayHaveProof(rec) {
+		return
+	}
+	creator := ts.Forest.Token(x.Caller).Login()
+	rec.Login.NamedOnly = (asked && rec.Login.Entity != "") || creator.PassesNamedOnly(rec)
+}
+
 // CreatorVersion is the cluster version from which all that a holder makes counts for that holder:
 //   - Tokens store Issuers, Account and Bound of token.Login, and filters have the field "issuer".
 //   - A wrapping token has the entities and the budget of its creator.

@@ -83,7 +83,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Record]():     {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName", "Constraints"},
 	reflect.TypeFor[core.BatchToken]():  {"Settled", "Inherited", "Limits", "Elevated", "Budget", "Constraints"},
 
-	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound", "Origin"},
+	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound", "Origin", "NamedOnly"},
 	reflect.TypeFor[policy.Policy]():      {"Templates"},
 	reflect.TypeFor[mfa.Method]():         {"Namespace"},
 	reflect.TypeFor[site.ArchiveConfig](): {"Drills", "TimeAhead"},

@@ -76,6 +76,7 @@ intro: |
   | `X-Vault-Index`, `X-Grove-Index` | A log index. The node waits until it has applied that index before it answers a request that needs a token. A value that Vault has issued is ignored. |
   | `X-Grove-Consistency` | With `linearizable`, the default, a read sees every write that was acknowledged before it. With `stale`, the node may answer from its own state, which is at most `max_stale_age` old. At a [local listener](../concepts.md#local-listeners), some requests do that unless they send `linearizable`. |
   | `X-Grove-Describe` | With `limits`, the creation of a token has `data` with the fields `actors`, `audience`, `binding`, `bound_cidrs`, `budget`, `limits`, `num_uses` and `scope` of its lookup. A wrapped request and one with an `Idempotency-Key` ignore it. With `survivors`, the revocation of a token says [what it leaves alive](../incident.md#what-other-revocations-leave-alive). |
+  | `X-Grove-Run` | A random text of one [`grove run`](../run.md#the-tokens-lifetime). If the creation of a token has it, only a renewal with the same text extends that token. |
   | `X-Vault-Namespace` | The path of the [namespace](../namespaces.md) that the request is for. The path of the request continues it. |
 
   | response header | meaning |

@@ -4,7 +4,8 @@ intro: |
   An *entity* is a person or a program. An *alias* is its name at one login method. The first login
   of a user creates both, and every later token of that user belongs to the entity, as do the
   token's children. A token has the policies of its entity and of the entity's *groups*, in addition
-  to its own. A change applies to living tokens at once.
+  to its own, unless its creator has [named policies](../tokens.md#children-and-orphans) for it. A change
+  applies to living tokens at once.
 
   An operator sets the members of an *internal* group, which may be entities and other groups. The
   members of an *external* group come from logins: its *group alias* names a group of a directory,

@@ -25,7 +25,8 @@ routes:
       also need `sudo`.
     parameters:
       policies: The policies of the token, which must be among those of the caller. By default, it
-        gets all of the caller's.
+        gets all of the caller's. If the request names any, the caller's entity and groups grant
+        [nothing else](../tokens.md#children-and-orphans) to the token.
       no_default_policy: Keeps Grove from adding the policy `default`, which lets a token look up,
         renew and revoke itself.
       ttl: (type duration) The lifetime. By default, it is the `default_lease_ttl` of the mount
@@ -197,6 +198,9 @@ routes:
     parameters:
       allowed_policies: The policies that the tokens can have. A request that names none gets all of
         these. Without any allowed policies, the tokens can have those of their creator.
+      allow_all_other_policies: Lets this write leave the role with disallowed policies and no allowed ones,
+        as `grove migrate` must. Such a role gives every other policy, and its creator's to a request that
+        names none. The field is not stored, and later writes of such a role do not need it.
       orphan: Makes the tokens orphans, so that they outlive their creator.
       renewable: Whether the tokens can be renewed.
       token_type: The type of the tokens. A request can override a type that starts with `default-`.
@@ -318,7 +322,7 @@ objects:
         certificate to which the token is [bound](../bound-tokens.md), in unpadded base64url.
       audience: (list of string; optional) The services that may accept the token.
       actors: (list of string; optional) The chain of delegation, oldest first.
-      scope: (list of string; optional) The only policies that grant anything to the token, after an
+      scope: (list of string; optional) The only policies that grant anything to the token, as after an
         [exchange](../token-exchange.md).
       limits: (token_limits; optional) What restricts the token beyond its policies.
       ttl: (seconds) The remaining lifetime, or 0 if the token never expires.

@@ -16,23 +16,18 @@ import (
 func TestCutPoliciesAreNamedWhenTheyMayMatter(t *testing.T) {
 	const (
 		created   = `{"auth":{"client_token":"child"}}`
-		oldServer = `{"auth":{"client_token":"child"},"warnings":["Endpoint ignored these unrecognized parameters: [scope]"]}`
-		denied    = `{"errors":["permission denied"]}`
+		oldServer = `{"auth":{"client_token":"child","identity_policies":["other","team"]}}`
 	)
 	for name, test := range map[string]struct {
 		policies, response, command, want string
 	}{
-		"the command fails":          {"own", created, "false", "add -policy=team -policy=other"},
-		"the command succeeds":       {"own", created, "true", ""},
-		"nothing is cut":             {"own team other", created, "false", ""},
-		"the server has no scopes":   {"own team", oldServer, "true", "add -policy=other"},
-		"a policy forbids the scope": {"own", denied, "true", `add "scope" = []`},
+		"the command fails":       {"own", created, "false", "add -policy=team -policy=other"},
+		"the command succeeds":    {"own", created, "true", ""},
+		"nothing is cut":          {"own team other", created, "false", ""},
+		"the server cuts nothing": {"own team", oldServer, "true", "upgrade it"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			if test.response == denied {
-				w.WriteHeader(http.StatusForbidden)
-			}
 			fmt.Fprint(w, test.response)
 		}))
 		t.Cleanup(server.Close)

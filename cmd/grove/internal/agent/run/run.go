@@ -23,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/child"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Job is a command together with the credentials that it gets.
@@ -80,9 +81,9 @@ func (j *Job) runWithTokens(ctx context.Context, env *process.Env) (*child.Proce
 		return nil, err
 	}
 	// An agent's cache must neither share the credentials nor renew them. The second header makes the
-	// requests unique for caches that ignore the first.
+	// requests unique for caches that ignore the first, and keeps the command from extending its token.
 	j.Caller.SetHeader("Cache-Control", "no-store")
-	j.Caller.SetHeader("X-Grove-Run", rand.Text())
+	j.Caller.SetHeader(wire.RunHeader, rand.Text())
 	w := withheld{secrets: map[string]string{"your token": j.Caller.Token}}
 	if j.Login == nil {
 		runToken, err := j.createRunToken(ctx, j.Caller)

@@ -17,7 +17,7 @@ import (
 type transport struct {
 	client *client.Client
 	// increment, if set, is the TTL that each renewal asks for. Without one, a renewal repeats the last
-	// TTL, which the command may have raised.
+	// TTL, which the command may have raised for a lease.
 	increment time.Duration
 	// onToken, if set, gets the token of each response that has one.
 	onToken func(tokenTerms)
