@@ -327,7 +327,8 @@ func TestSwitchDecidesAsWhomTheCertificateOfAChildLogsIn(t *testing.T) {
 		{true, obj{"explicit_max_ttl": "1m"}, 400, 200},
 		{true, obj{"deny": "secret/*"}, 400, 400},
 		{false, obj{"deny": "secret/*"}, 400, 200},
-		{false, obj{"policies": "p", "num_uses": 9, "budget_requests": 9}, 200, 200},
+		{false, obj{"policies": "p"}, 400, 200}, // a login as the owner would have the rights of its groups
+		{false, obj{"num_uses": 9, "budget_requests": 9}, 200, 200},
 	} {
 		t.Log(tc)
 		c.Post(rootID, "sys/grove/switches/signed-logins", obj{"enforce": tc.enforce}).Want(204)
