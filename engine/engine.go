@@ -225,6 +225,9 @@ type Client struct {
 	Schedule   func(ctx context.Context, work Work) (leave func(), err error)
 	// Reserve serves Request.ReserveMemory. If it is nil, there is no limit.
 	Reserve func(bytes int64) error
+	// RestrictsValues reports whether the caller's policies allow or deny certain values of a field on this
+	// path. It may be nil.
+	RestrictsValues func(field string) bool
 	// Sent holds the request's fields before type conversion. Numbers are json.Number.
 	Sent map[string]any
 }

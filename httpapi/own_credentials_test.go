@@ -63,18 +63,20 @@ func TestLimitedTokenManagesOnlyTheCredentialsOfOthers(t *testing.T) {
 	w.grant(`
 path "auth/up/*"  { capabilities = ["create", "update"] }
 path "auth/m/*"   { capabilities = ["update"] }
-path "identity/*" { capabilities = ["update"] }`)
+path "identity/*" { capabilities = ["update"] }
+path "identity/entity/merge" { capabilities = ["update", "sudo"] }`)
 	roleID, secretID := w.CreateAppRole(obj{"token_policies": "work"})
 	method := w.Post(rootID, "identity/mfa/method/totp", obj{"issuer": "grove"}).Want(200).Text("data.method_id")
 	approle := w.Get(rootID, "sys/auth").Text("data.m/.accessor")
 	other := w.Post(rootID, "identity/entity", obj{"name": "other"}).Text("data.id")
 	password := obj{"password_hash": enginetest.CheapHash("new")}
+	narrowed := w.create(w.bob, "create", obj{"deny": "app/a"}) // a limit that sudo does not lift
+	w.Post(narrowed, "identity/entity/merge", obj{"to_entity_id": other, "from_entity_ids": w.entity}).Refused(403, ownCredentials)
 	detached := w.create(w.limitedTokens(w.bob)[0], "create/customer")
 	for _, id := range append(w.limitedTokens(w.bob), w.create(w.bob, "create-orphan"), detached) {
 		for path, body := range map[string]obj{
 			"auth/up/users/bob/password": password, "auth/up/users/bob": password,
 			"identity/entity-alias":                   {"name": roleID, "mount_accessor": approle, "canonical_id": w.entity},
-			"identity/entity/merge":                   {"to_entity_id": other, "from_entity_ids": w.entity},
 			"identity/mfa/method/totp/admin-generate": {"method_id": method, "entity_id": w.entity},
 			"identity/mfa/method/totp/admin-destroy":  {"method_id": method, "entity_id": w.entity},
 		} {

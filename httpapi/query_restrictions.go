@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,8 +25,7 @@ func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.
 	if r.Method != http.MethodPost && r.Method != http.MethodPut && r.Method != http.MethodPatch {
 		return nil
 	}
-	// ParseQuery would skip a pair with a semicolon.
-	query, _ := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "&"))
+	query := r.URL.Query()
 	options, _ := rq.Input.Data["options"].(map[string]any) // KV has its cas among the options
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if slices.Contains(rt.QueryFields, name) {
@@ -37,20 +35,24 @@ func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.
 		if options[name] != nil {
 			inBody = options[name]
 		}
-		isOption := name == "cas" && op.Fields["options"] != 0
-		declared := op.Fields[name] != 0 || isOption
+		declared := op.Fields[name] != 0
 		for _, value := range query[name] {
 			if inBody != nil && isSameValue(name, op.Fields[name], value, inBody) {
 				continue
 			}
 			restricts := declared && isRestriction(name, value)
-			if restricts || len(field.Unenforceable(map[string]any{name: value})) > 0 {
+			if restricts || (!declared && isLostRestriction(rt.AllFields(op), name, value)) {
 				return apierror.BadRequest("the query's %s would have no effect, and nothing was done: "+
 					"a write takes its parameters from the body", request.QuoteName(name))
 			}
 		}
 	}
 	return nil
+}
+
+// isLostRestriction reports whether a write would refuse the unknown parameter in its body.
+func isLostRestriction(fields engine.Fields, name, value string) bool {
+	return field.CheckIgnored(fields, map[string]any{name: value}, []string{name}) != nil
 }
 
 // isSameValue reports whether a parameter of the query only repeats the body.

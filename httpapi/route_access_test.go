@@ -459,7 +459,7 @@ var accesses = []access{
 	{"POST identity/group/name/x", `{}`, 403, 403, 200},
 	{"DELETE identity/group/name/x", ``, 403, 403, 204},
 	{"POST identity/lookup/group", `{"name":"x"}`, 403, 403, 204},
-	{"POST identity/entity/merge", `{}`, 403, 403, 400},
+	{"POST identity/entity/merge", `{}`, 403, 403, 403},
 	{"POST identity/entity/batch-delete", `{"entity_ids":"x"}`, 403, 403, 204},
 	{"POST identity/entity-alias", `{"name":"x","mount_accessor":"MOUNT"}`, 403, 403, 200},
 	{"LIST identity/entity-alias/id", ``, 403, 403, 404},

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/internal/approvalapi"
 	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
@@ -245,6 +246,12 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !printable(r.URL.Path) {
 		ro.writeError(w, errUnprintable)
 		return
+	}
+	if r.URL.RawQuery != "" && !isGatewayPath(r.URL.Path) { // the query of a gateway is that of its application
+		if err := field.CheckQuery(r.URL.RawQuery); err != nil {
+			ro.writeError(w, apierror.From(err))
+			return
+		}
 	}
 	if wire.IsCheckPath(r.URL.Path) {
 		ro.checks.ServeHTTP(w, r)

@@ -43,11 +43,14 @@ func (a *ACL) RuleOf(alone *ACL, path string, list bool) (DecidingRule, bool) {
 	path = a.ruled(path)
 	bound := *a
 	bound.layers = alone.layers
+	deciding := a.ruleFor(path, list)
+	if !deciding.isDeny() {
+		bound.mounts = nil // another policy may have made an exception to the deny of a name
+	}
 	own := bound.ruleFor(path, list)
 	if own.permission == nil {
 		return DecidingRule{}, false
 	}
-	deciding := a.ruleFor(path, list)
 	if list && !own.partOf(&deciding) {
 		own = bound.overruledPart(path, &deciding)
 	}

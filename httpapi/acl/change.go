@@ -96,12 +96,13 @@ const (
 type Change struct {
 	before, after policy.Policy
 	patterns      []pattern // those that the versions treat differently
+	mounts        Mounts
 	steps         int
 }
 
-// NewChange compares two versions of a policy. before has only the name if the policy is new.
-func NewChange(before, after policy.Policy) *Change {
-	c := &Change{before: before, after: after}
+// NewChange compares two versions of a policy. before has only the name if the policy is new. mounts may be nil.
+func NewChange(before, after policy.Policy, mounts Mounts) *Change {
+	c := &Change{before: before, after: after, mounts: mounts}
 	versions := [2]map[string]pattern{{}, {}}
 	for i, p := range []policy.Policy{before, after} {
 		for _, one := range Compile([]policy.Policy{withLiteralTemplates(p)}).patterns() {
@@ -113,6 +114,11 @@ func NewChange(before, after policy.Policy) *Change {
 	for _, text := range slices.Sorted(maps.Keys(either)) {
 		if !reflect.DeepEqual(versions[0][text].permission, versions[1][text].permission) {
 			c.patterns = append(c.patterns, either[text])
+			for _, version := range versions {
+				if p, ok := version[text]; ok {
+					c.patterns = append(c.patterns, p.sectionPatterns(mounts)...)
+				}
+			}
 		}
 	}
 	return c
@@ -174,7 +180,7 @@ func (c *Change) compile(h Holder, version policy.Policy) *ACL {
 	for _, list := range h.Ceilings {
 		ceilings = append(ceilings, Ceiling{ACL: compileList(list), OnlyDenies: list.OnlyDenies})
 	}
-	return Limit(compileList(h.Own), h.Rules, ceilings, 0)
+	return Limit(compileList(h.Own), h.Rules, ceilings, 0).WithMounts(c.mounts)
 }
 
 // patternsWithLimits returns the patterns of a, of its ceilings and of its inline rules.

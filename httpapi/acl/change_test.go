@@ -42,7 +42,7 @@ func TestEffectOfAChange(t *testing.T) {
 		if c.inline != nil {
 			h.Rules = []token.RuleSet{{Allow: c.inline}}
 		}
-		e := NewChange(before, after).Effect(h)
+		e := NewChange(before, after, nil).Effect(h)
 		if got := fmt.Sprint(e.Gains, e.Loses, e.Conditions); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
@@ -55,7 +55,7 @@ func TestComparisonOfLargePoliciesIsBounded(t *testing.T) {
 	for i := range 3000 {
 		after.Rules = append(after.Rules, policy.Rule{Path: fmt.Sprint(i), Capabilities: policy.Read})
 	}
-	c := NewChange(policy.Policy{Name: "p"}, after)
+	c := NewChange(policy.Policy{Name: "p"}, after, nil)
 	if e := c.Effect(Holder{Own: PolicyList{Names: []string{"p"}}}); !c.Exhausted() || len(e.Gains) == 0 {
 		t.Errorf("got %d gains and exhausted = %v, want some and true", len(e.Gains), c.Exhausted())
 	}

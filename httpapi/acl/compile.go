@@ -16,6 +16,8 @@ type ACL struct {
 	upperCase   bool     // see HasUpperCase
 	readsGroups bool     // see ReadsGroups
 	identity    Identity // see For
+	hasDeny     bool     // a rule, a ceiling or an inline rule denies
+	mounts      Mounts   // see WithMounts
 
 	limits  *limits  // nil for most; see Limit
 	creator Identity // see ForCreator
@@ -58,6 +60,7 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 		}
 		for j := range ps[i].Rules {
 			r := &ps[i].Rules[j]
+			a.hasDeny = a.hasDeny || r.Capabilities&policy.Deny != 0
 			if r.IsTemplate() {
 				if ps[i].TemplatesActive() {
 					t := newTemplate(&ps[i], r, anyCase)

@@ -3,6 +3,7 @@ package acl
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -33,9 +34,11 @@ func Limit(own *ACL, rules []token.RuleSet, ceilings []Ceiling, anyCase int) *AC
 		compiled := compileInline(set, anyCase)
 		a.limits.rules = append(a.limits.rules, compiled)
 		a.upperCase = a.upperCase || compiled.hasUpperCase()
+		a.hasDeny = a.hasDeny || len(set.Deny) > 0
 	}
 	for _, c := range ceilings {
 		a.readsGroups = a.readsGroups || c.ACL.readsGroups
+		a.hasDeny = a.hasDeny || c.ACL.hasDeny
 	}
 	return &a
 }
@@ -60,6 +63,7 @@ func (a *ACL) ceiling(i int) ACL {
 	c := a.limits.ceilings[i]
 	bound := *c.ACL
 	bound.identity = a.identity
+	bound.mounts = a.mounts
 	bound.namespaceEnd = a.namespaceEnd
 	bound.onlyDenies = c.OnlyDenies
 	if c.OfCreator {
@@ -70,6 +74,9 @@ func (a *ACL) ceiling(i int) ACL {
 
 // limitDecision reduces d, the decision of the token's own policies, to what all limits allow.
 func (a *ACL) limitDecision(d Decision, r *Request) Decision {
+	if a.inlineDeniesName(r.Path, r.Op == List) {
+		return Decision{RefusedByLimits: d.Allowed}
+	}
 	allowed, sudo := d.Allowed, d.Sudo
 	for _, rules := range a.limits.rules {
 		one := rules.allowed(r)
@@ -85,6 +92,12 @@ func (a *ACL) limitDecision(d Decision, r *Request) Decision {
 
 // limitsGrant reports whether all limits grant c on path, in the sense of ACL.Grants.
 func (a *ACL) limitsGrant(c policy.Capability, path string) bool {
+	if c == policy.List && !strings.HasSuffix(path, "/") {
+		path += "/"
+	}
+	if a.inlineDeniesName(path, c == policy.List) {
+		return false
+	}
 	for _, rules := range a.limits.rules {
 		if !rules.grants(c, path) {
 			return false
@@ -123,6 +136,9 @@ func (a *ACL) ownPermission(path string, list bool) permission {
 // permissionWithinLimits returns the token's own permission with the capabilities that all limits leave.
 func (a *ACL) permissionWithinLimits(path string, list bool) *permission {
 	p := a.ownPermission(path, list)
+	if a.inlineDeniesName(path, list) {
+		p.bits = 0
+	}
 	for _, rules := range a.limits.rules {
 		p.bits &= rules.bitsOn(path, list)
 	}

@@ -16,6 +16,9 @@
 // Limit adds the inline rules and the ceilings of a token to its ACL. Each of them must then allow
 // a request too, so they can only take rights away.
 //
+// A deny of a secret's name also holds for its paths in KV version 2, unless a more specific rule
+// grants the path. ACL.WithMounts tells an ACL where these paths are.
+//
 // A constraint on parameters judges a request twice: as it is written, like Vault, and as its handler
 // uses it, after conversions and defaults and under all names of a field. Both must allow it.
 //

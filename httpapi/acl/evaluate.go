@@ -168,7 +168,10 @@ func (a *ACL) permissionFor(path string, list bool) *permission {
 // ruleFor is permissionFor with the deciding pattern.
 func (a *ACL) ruleFor(path string, list bool) match {
 	m := a.findRule(path, list)
-	if a.onlyDenies && (m.permission == nil || m.bits&policy.Deny == 0) {
+	if a.hasDeny && !m.isDeny() {
+		m = a.orDenyOfName(m, path, list)
+	}
+	if a.onlyDenies && !m.isDeny() {
 		return exactMatch(path, &everyPermission)
 	}
 	return m

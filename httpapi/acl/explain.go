@@ -49,12 +49,12 @@ type MatchedRule struct {
 // Explain decides r with ACL.Allowed and finds the rules behind the decision. For anyCase, see
 // CompileCaseInsensitive.
 func Explain(ps []policy.Policy, anyCase int, r Request) Explanation {
-	return ExplainFor(nil, ps, anyCase, r)
+	return ExplainFor(nil, nil, ps, anyCase, r)
 }
 
-// ExplainFor is Explain with the values of id in the templates.
-func ExplainFor(id Identity, ps []policy.Policy, anyCase int, r Request) Explanation {
-	a := CompileCaseInsensitive(ps, anyCase).For(id)
+// ExplainFor is Explain with the values of id in the templates, for a server with these mounts.
+func ExplainFor(id Identity, mounts Mounts, ps []policy.Policy, anyCase int, r Request) Explanation {
+	a := CompileCaseInsensitive(ps, anyCase).For(id).WithMounts(mounts)
 	e := Explanation{Decision: a.Allowed(r), Reason: RootPolicy, Rules: []MatchedRule{}}
 	if e.Root {
 		return e
@@ -64,7 +64,7 @@ func ExplainFor(id Identity, ps []policy.Policy, anyCase int, r Request) Explana
 	var overruled []MatchedRule
 	for i := range ps {
 		e.Warnings = append(e.Warnings, templateWarnings(&ps[i], anyCase, id, r.Path)...)
-		for _, m := range matchedRules(&ps[i], anyCase, id, &r, &deciding) {
+		for _, m := range matchedRules(&ps[i], anyCase, a, &r, &deciding) {
 			if m.Decides {
 				e.Rules = append(e.Rules, m)
 			} else {
@@ -96,13 +96,13 @@ func (p *match) reason(r *Request, allowed bool) Reason {
 }
 
 // matchedRules returns the rules of p that match the path of r. It compiles each rule into an ACL
-// of its own, so that explanations and real requests use the same matching code.
-func matchedRules(p *policy.Policy, anyCase int, id Identity, r *Request, deciding *match) (all []MatchedRule) {
+// of its own, so that explanations and real requests use the same matching code. whole has all rules.
+func matchedRules(p *policy.Policy, anyCase int, whole *ACL, r *Request, deciding *match) (all []MatchedRule) {
 	var items []*ast.ObjectItem
 	for i := range p.Rules {
 		alone := CompileCaseInsensitive(
 			[]policy.Policy{{Name: p.Name, Rules: p.Rules[i : i+1], Templates: p.Templates}}, anyCase)
-		own := alone.For(id).ruleFor(r.Path, r.Op == List)
+		own := alone.For(whole.identity).WithMounts(whole.mounts).ruleFor(r.Path, r.Op == List)
 		if own.permission == nil {
 			continue
 		}

@@ -18,6 +18,9 @@ func (a *ACL) Forbids(r Request) bool {
 	if a.limits == nil {
 		return false
 	}
+	if a.inlineDeniesName(r.Path, r.Op == List) {
+		return true
+	}
 	path := strings.TrimLeft(r.Path, "/")
 	return slices.ContainsFunc(a.limits.rules, func(rules *inlineRules) bool {
 		return rules.denies(path, r.Op == List)

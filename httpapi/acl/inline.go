@@ -197,11 +197,8 @@ func (s *inlineRules) allowed(r *Request) Decision {
 	return Decision{Allowed: bits&r.Op.bit() != 0, Sudo: bits&policy.Sudo != 0}
 }
 
-// grants is ACL.Grants for inline rules.
+// grants is ACL.Grants for inline rules. The path of a list ends in a slash.
 func (s *inlineRules) grants(c policy.Capability, path string) bool {
-	if c == policy.List && !strings.HasSuffix(path, "/") {
-		path += "/"
-	}
 	if s.bitsOn(path, c == policy.List)&c == 0 {
 		return false
 	}
@@ -240,13 +237,15 @@ type InlineExplanation struct {
 	Deny string // the first pattern that denies the request, "" if none does
 }
 
-// ExplainInline decides r by one set of inline rules. For anyCase, see CompileCaseInsensitive.
-func ExplainInline(set token.RuleSet, anyCase int, r Request) InlineExplanation {
+// ExplainInline decides r by one set of inline rules. For anyCase, see CompileCaseInsensitive. mounts may be nil.
+func ExplainInline(set token.RuleSet, mounts Mounts, anyCase int, r Request) InlineExplanation {
 	rules := compileInline(set, anyCase)
-	e := InlineExplanation{Decision: rules.allowed(&r)}
-	if i := slices.IndexFunc(rules.deny,
-		func(d inlineRule) bool { return d.covers(strings.TrimLeft(r.Path, "/"), r.Op == List) }); i >= 0 {
-		e.Deny = rules.deny[i].source
+	name, _ := secretName(mounts, r.Path)
+	for _, deny := range rules.deny {
+		deniesName := name != "" && deny.covers(name, r.Op == List)
+		if deniesName || deny.covers(strings.TrimLeft(r.Path, "/"), r.Op == List) {
+			return InlineExplanation{Deny: deny.source}
+		}
 	}
-	return e
+	return InlineExplanation{Decision: rules.allowed(&r)}
 }

@@ -24,6 +24,7 @@ func Combine(parts ...*ACL) *ACL {
 	for _, part := range parts {
 		a.root, a.upperCase = a.root || part.root, a.upperCase || part.upperCase
 		a.readsGroups = a.readsGroups || part.readsGroups
+		a.hasDeny = a.hasDeny || part.hasDeny
 		a.layers = append(a.layers, part.layers...)
 	}
 	return a

@@ -4,19 +4,23 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
+// NameDenyVersion is the cluster version from which all nodes apply the deny of a secret's name to the
+// sections of KV version 2.
+const NameDenyVersion = 11
+
 // CheckInlineDeny refuses a deny that names a secret of KV version 2 as `grove kv` does, without
-// data/ after the mount. No request has that path, so the secret would stay readable. pattern is a
-// result of ParseDeny.
+// data/ after the mount. Below NameDenyVersion, the secret would stay readable at some nodes. pattern
+// is a result of ParseDeny.
 func CheckInlineDeny(api API, pattern string) error {
 	mount := api.MountOf(pattern)
 	if l := (&linter{api: api}); mount.KVVersion == 2 && l.lacksSection(parseShape(pattern), &mount) {
-		return fmt.Errorf("the path never matches, because %[1]s has KV version 2: deny %[1]s+/%.100[2]s instead",
+		return fmt.Errorf("servers of the previous release would ignore it, because %[1]s has KV version 2: "+
+			"deny %[1]s+/%.100[2]s instead, or finish the upgrade of all servers",
 			mount.Path, pattern[len(mount.Path):])
 	}
 	return nil
@@ -49,21 +53,9 @@ func ReviewInline(api API, set token.RuleSet, paths ...string) (warnings []strin
 		if len(paths) > 0 && !slices.ContainsFunc(paths, matches) {
 			continue
 		}
-		if r.denies() && deniesSecrets(api, r, p.Rules) {
-			continue
-		}
 		if why := cmp.Or(l.kvProblem(r), l.openRouteProblem(r), l.routeProblem(r)); why != "" {
 			warnings = append(warnings, fmt.Sprintf("the inline rule for %q %s", r.written, why))
 		}
 	}
 	return warnings
-}
-
-// deniesSecrets reports whether another inline deny covers the secrets that r names without data/.
-func deniesSecrets(api API, r *lintedRule, rules []policy.Rule) bool {
-	mount := api.MountOf(r.literalStart())
-	data := parseShape(mount.Path + KVData + strings.TrimPrefix(r.String(), mount.Path))
-	return mount.KVVersion == 2 && slices.ContainsFunc(rules, func(other policy.Rule) bool {
-		return other.Capabilities == policy.Deny && data.within(parseShape(PatternText(&other)))
-	})
 }

@@ -24,8 +24,6 @@ func (l *linter) kvProblem(r *lintedRule) string {
 	}
 	mount := l.api.MountOf(r.literalStart())
 	switch name := strings.TrimPrefix(r.String(), mount.Path); {
-	case mount.Path == "" && r.Segments && r.denies():
-		return l.anyMountProblem(r)
 	case mount.KVVersion == 2 && l.lacksSection(r.shape, &mount):
 		return l.missingSectionProblem(r, &mount, name)
 	case mount.KVVersion == 2:
@@ -60,21 +58,21 @@ func (l *linter) lacksSection(s shape, mount *Mount) bool {
 	return len(l.matchingRoutes(s, mount.Path, mount.Routes)) == 0 && !l.exhausted()
 }
 
-// missingSectionProblem reports a rule that names a secret as `grove kv` does, without data/ or
+// missingSectionProblem reports a grant that names a secret as `grove kv` does, without data/ or
 // metadata/. It reports nothing if another rule has the intended effect: many policies have both
-// forms, so that they fit either version of KV.
+// forms, so that they fit either version of KV. A deny of a name holds in every section.
 func (l *linter) missingSectionProblem(r *lintedRule, mount *Mount, name string) string {
+	if r.denies() {
+		return ""
+	}
 	data, metadata := mount.Path+KVData+name, mount.Path+KVMetadata+name
 	onData, onMetadata := l.decidingRule(parseShape(data).example()), l.decidingRule(parseShape(metadata).example())
 	specific := len(onData.text) > len(mount.Path+KVData) || len(onMetadata.text) > len(mount.Path+KVMetadata)
-	switch {
-	case r.denies() && onData.bits&policy.Deny != 0:
-	case !r.denies() && (specific || r.Capabilities == onData.bits|onMetadata.bits):
-	default:
-		return fmt.Sprintf("never matches, because %s has KV version 2: write %q for the values and %q for the names",
-			shorten(mount.Path), shorten(data), shorten(metadata))
+	if specific || r.Capabilities == onData.bits|onMetadata.bits {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("never matches, because %s has KV version 2: write %q for the values and %q for the names",
+		shorten(mount.Path), shorten(data), shorten(metadata))
 }
 
 // dataSectionProblem reports a rule that treats a path below data/ as a folder: it grants only list
@@ -91,42 +89,6 @@ func dataSectionProblem(r *lintedRule, mountPath, name string) string {
 			shorten(strings.TrimSuffix(r.String(), "/")+"/*"))
 	}
 	return ""
-}
-
-// anyMountProblem is missingSectionProblem for a deny with "+" in the path of the mount. Such a deny
-// may be meant for another engine, so it counts only if no other engine has a route for it.
-func (l *linter) anyMountProblem(r *lintedRule) (problem string) {
-	mounts := l.api.Mounts(r.literalStart())
-	if !l.spend(16 * len(mounts)) {
-		return ""
-	}
-	hasOwnRoutes := func(prefix string, routes []Route) bool {
-		return slices.ContainsFunc(l.matchingRoutes(r.shape, prefix, routes), func(rt reachedRoute) bool {
-			return !rt.takesAnyData()
-		})
-	}
-	for i := range mounts {
-		mount := &mounts[i]
-		if !l.spend(1 + len(mount.Path)/8) {
-			return ""
-		}
-		part, ok := r.intersect(parseShape(mount.Path + "*"))
-		name := strings.TrimPrefix(part.String(), mount.Path)
-		switch {
-		case !ok:
-		case mount.KVVersion == 0 && hasOwnRoutes(mount.Path, mount.Routes):
-			return ""
-		case problem == "" && mount.KVVersion == 2 && l.lacksSection(part, mount):
-			secret := parseShape(mount.Path + KVData + name).example()
-			if l.decidingRule(secret).grants() {
-				problem = l.missingSectionProblem(r, mount, name)
-			}
-		}
-	}
-	if problem == "" || hasOwnRoutes("", l.api.Routes()) {
-		return ""
-	}
-	return strings.Replace(problem, "never matches", "misses secrets", 1)
 }
 
 // PoliciesMissingSecrets returns the names of the policies with a deny that misses the secrets of a

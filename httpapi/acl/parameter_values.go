@@ -27,6 +27,8 @@ type Decoding struct {
 	Indirect []map[string]any
 	// Overwrites reports that a blank field erases a stored value.
 	Overwrites bool
+	// MayForward reports that a plugin may get the data that Fields lacks, and may split it at commas.
+	MayForward bool
 }
 
 // Decoding makes d a Decoder.
@@ -76,7 +78,43 @@ func (p *permission) allowsUsedValues(r *Request) bool {
 			return false
 		}
 	}
+	return !d.MayForward || p.allowsForwardedLists(d.Fields, r.Data)
+}
+
+// allowsForwardedLists judges each text with commas as a list, unless its field is among known. A glob
+// such as dev-* would otherwise allow "dev-web,root". A listed value with a comma stands for a whole text.
+func (p *permission) allowsForwardedLists(known engine.Fields, data map[string]any) bool {
+	for name, v := range data { // order: the result does not depend on it
+		key := strings.ToLower(name)
+		allowed, deniedValues := p.allowed[key], p.denied[key]
+		if known[name] != 0 || len(allowed)+len(deniedValues) == 0 {
+			continue
+		}
+		wholeTexts := slices.DeleteFunc(slices.Clone(allowed), func(listed any) bool { return !hasComma(listed) })
+		v = normalizePolicyNames(key, v)
+		listedExactly := slices.ContainsFunc(allowed, func(listed any) bool { return equalValue(listed, v) })
+		texts := []any{v}
+		if _, isText := v.(string); !isText {
+			texts = elements(v)
+		}
+		for _, text := range texts {
+			if !hasComma(text) {
+				continue
+			}
+			isRestricted := len(allowed) > 0 && !listedExactly && !listed(text, wholeTexts)
+			for _, e := range elements(text) {
+				if denied(e, deniedValues) || (isRestricted && !listed(e, allowed)) {
+					return false
+				}
+			}
+		}
+	}
 	return true
+}
+
+func hasComma(v any) bool {
+	text, _ := v.(string)
+	return strings.Contains(text, ",")
 }
 
 // withSynonyms returns the listed values under all names of a field, or none if one allows any value.
@@ -264,4 +302,15 @@ func containsAll(elements, wanted []field.Element) bool {
 	return !slices.ContainsFunc(wanted, func(w field.Element) bool {
 		return !slices.ContainsFunc(elements, func(e field.Element) bool { return e.Canonical == w.Canonical })
 	})
+}
+
+// RestrictsValues reports whether the rule for path, or that of a ceiling, allows or denies certain values
+// of a parameter.
+func (a *ACL) RestrictsValues(path, name string) bool {
+	path = a.ruled(path)
+	restricts := func(one *ACL) bool {
+		p := one.ownPermission(path, false)
+		return len(p.allowed[name])+len(p.denied[name]) > 0
+	}
+	return restricts(a) || (a.limits != nil && a.anyCeiling(restricts))
 }

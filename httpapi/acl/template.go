@@ -27,7 +27,7 @@ func (a *ACL) For(id Identity) *ACL {
 // AllowsWithoutTemplates reports whether the token's own policies allow r if their templates are left
 // out.
 func (a *ACL) AllowsWithoutTemplates(r Request) bool {
-	literal := ACL{root: a.root, upperCase: a.upperCase, prefix: a.prefix}
+	literal := ACL{root: a.root, upperCase: a.upperCase, prefix: a.prefix, hasDeny: a.hasDeny, mounts: a.mounts}
 	for _, l := range a.layers {
 		literal.layers = append(literal.layers, &layer{exact: l.exact, wild: l.wild})
 	}

@@ -168,7 +168,7 @@ func TestTemplatesAgainstNaiveExpansion(t *testing.T) {
 			})
 		}
 		asked := Request{Op: List, Path: path}
-		got, want := ExplainFor(id, ps, anyCase, asked), Explain(naivePolicies, anyCase, asked)
+		got, want := ExplainFor(id, nil, ps, anyCase, asked), Explain(naivePolicies, anyCase, asked)
 		sameRule := func(a, b MatchedRule) bool { return a.Policy == b.Policy && a.Line == b.Line && a.Decides == b.Decides }
 		if got.Reason != want.Reason || !slices.EqualFunc(got.Rules, want.Rules, sameRule) {
 			t.Fatalf("%s with %v, anyCase %d\nExplain %s: got %+v, want %+v", texts, id, anyCase, path, got, want)

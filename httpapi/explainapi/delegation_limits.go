@@ -48,7 +48,7 @@ func (q *question) gatewayGrants(policies []string, l token.Limits) bool {
 
 func inlineRuleObstacle(q *question) *Refusal {
 	for i, set := range q.subject.policies.Rules {
-		x := acl.ExplainInline(set, q.anyCase(), q.aclRequest())
+		x := q.subject.policies.ExplainInline(set, q.anyCase(), q.aclRequest())
 		denied := x.Deny != "" && q.forbids(acl.DenyRule)
 		if !denied && q.passes(x.Decision) &&
 			(!q.isExternal() || q.gatewayGrants([]string{policy.Root}, token.Limits{Rules: []token.RuleSet{set}})) {

@@ -9,7 +9,8 @@ import (
 
 var itemFields = engine.ItemFields.With(engine.Fields{engine.ReferenceField: engine.Text})
 
-// toBatch converts a list of objects. Unknown fields of an item are ignored. Null is no batch.
+// toBatch converts a list of objects. Unknown fields of an item are ignored, except for near misses. Null is
+// no batch.
 func toBatch(v any) ([]engine.Values, error) {
 	if v == nil {
 		return nil, nil
@@ -25,13 +26,20 @@ func toBatch(v any) ([]engine.Values, error) {
 			return nil, fmt.Errorf("item %d is not an object", i)
 		}
 		items[i] = make(engine.Values, min(len(raw), len(itemFields)))
+		var ignored []string
 		for _, name := range sortedKeys(raw) {
-			if kind := itemFields[name]; kind != 0 {
+			switch kind := itemFields[name]; {
+			case kind == 0:
+				ignored = append(ignored, name)
+			case raw[name] != nil || !omitsNull(name, kind):
 				var err error
 				if items[i][name], err = convert(kind, raw[name]); err != nil {
 					return nil, fmt.Errorf("%s of item %d: %w", name, i, err)
 				}
 			}
+		}
+		if err := CheckNearMisses(itemFields, raw, ignored); err != nil {
+			return nil, fmt.Errorf("item %d: %w", i, err)
 		}
 	}
 	return items, nil

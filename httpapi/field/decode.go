@@ -16,7 +16,7 @@ import (
 // same name. It also returns the sorted names of the unknown and of the overridden fields.
 //
 // A field that was not sent is absent from the result. A null becomes the zero value, except that a
-// null duration counts as not sent.
+// null duration or input counts as not sent.
 func Decode(
 	s engine.Fields, raw map[string]any, captured map[string]string,
 ) (out engine.Values, ignored, replaced []string, err error) {
@@ -35,7 +35,7 @@ func Decode(
 			}
 		case !known:
 			ignored = append(ignored, name)
-		case sent != nil || k != engine.Seconds && k != engine.SignedSeconds:
+		case sent != nil || !omitsNull(name, k):
 			var failure error
 			if out[name], failure = convert(k, sent); failure != nil && (err == nil || name < invalid) {
 				invalid, err = name, failure
@@ -51,6 +51,12 @@ func Decode(
 		out[name] = v
 	}
 	return out, ignored, replaced, nil
+}
+
+// omitsNull reports whether a null counts as not sent. The zero of a duration would lift a limit, and an empty
+// input would have a signature that a client with the same mistake accepts for any document.
+func omitsNull(name string, k engine.Kind) bool {
+	return k == engine.Seconds || k == engine.SignedSeconds || name == "input"
 }
 
 func sortedKeys(m map[string]any) []string {

@@ -2,6 +2,7 @@ package field
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -40,7 +41,14 @@ var (
 		"ttl", "lease", "period", "explicit_max_ttl", "default_lease_ttl", "max_lease_ttl", "unused_for", "heartbeat",
 	}
 	textIntegers = []string{"max_depth", "limit"}
-	textLists    = []string{"value", "url", "groups"}
+	textLists    = []string{
+		"value", "url", "groups", "allowed_users", "default_user", "allowed_domains", "allowed_extensions",
+		"allowed_critical_options", "cidr_list", "exclude_cidr_list",
+	}
+	wordLists = []string{"scope", "prompt"} // OAuth2 separates with spaces
+
+	// nestedLists are the lists whose elements may be lists again, with their separators.
+	nestedLists = map[string]string{"policy_identifiers": ", ", "targets": ",", "kind": ","}
 
 	caseInsensitive = []string{
 		"name", "username", "role", "role_name", "default_role", "entity_alias", "allowed_entity_aliases", "groups",
@@ -83,6 +91,9 @@ func Used(name string, kind engine.Kind, raw any) (Value, bool) {
 			pairs, err := engine.ParseMetadata(text)
 			return pairsValue(name, pairs), err == nil
 		}
+		if slices.Contains(wordLists, name) {
+			return listValue(name, strings.Fields(text)), true
+		}
 		kind, raw = parsedKind(name, kind, text), text
 	}
 	converted, err := convert(kind, raw)
@@ -93,7 +104,7 @@ func Used(name string, kind engine.Kind, raw any) (Value, bool) {
 	case string:
 		return Value{Elements: []Element{textElement(name, v)}, Blank: strings.TrimSpace(v) == ""}, true
 	case []string:
-		return listValue(name, v), true
+		return listValue(name, flatten(name, v)), true
 	case map[string]string:
 		return pairsValue(name, v), true
 	}
@@ -127,6 +138,22 @@ func parsedKind(name string, kind engine.Kind, text string) engine.Kind {
 		}
 	}
 	return parsed
+}
+
+// flatten splits the elements of one of the nestedLists. An element in JSON stays whole.
+func flatten(name string, list []string) (flat []string) {
+	separators := nestedLists[name]
+	if separators == "" {
+		return list
+	}
+	for _, text := range list {
+		if json.Valid([]byte(text)) {
+			flat = append(flat, text)
+		} else {
+			flat = append(flat, strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(separators, r) })...)
+		}
+	}
+	return flat
 }
 
 func pairsValue(name string, pairs map[string]string) Value {

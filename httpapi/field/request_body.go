@@ -163,6 +163,19 @@ func repairValues(form string, names []string) string {
 	return strings.Join(pairs, "&")
 }
 
+// CheckQuery refuses a query that does not parse whole. url.URL.Query drops a malformed parameter, and all
+// parameters of a query that has too many, so the request would do something else than it asks for.
+func CheckQuery(rawQuery string) error {
+	if rawQuery == "" {
+		return nil
+	}
+	if _, err := url.ParseQuery(rawQuery); err != nil {
+		return apierror.BadRequest("the query is not URL-encoded, or is too long, and nothing was done: %v; "+
+			"write %%25 for a percent sign and %%3B for a semicolon, and send at most %d parameters", err, maxElements)
+	}
+	return nil
+}
+
 // ReadQuery returns the query parameters as the data of a request without a body.
 func ReadQuery(vs url.Values) (map[string]any, error) {
 	if !validValues(vs) {

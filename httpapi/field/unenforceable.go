@@ -18,7 +18,8 @@ type restriction struct {
 	instead string
 }
 
-// unenforceable lists these fields. Any other unknown field gets only a warning, as in Vault.
+// unenforceable lists these fields. Any other unknown field gets only a warning, as in Vault, unless
+// it is a near miss.
 var unenforceable = map[string]restriction{
 	"token_strictly_bind_ip": {
 		kind: engine.Boolean, instead: "use token_bound_cidrs or token_bind_certificate",
@@ -76,12 +77,13 @@ func Unenforceable(data map[string]any) (names []string) {
 	return names
 }
 
-// CheckIgnored returns an error if one of the fields of data that a route ignores is Unenforceable.
-func CheckIgnored(data map[string]any, ignored []string) error {
+// CheckIgnored returns an error if one of the fields of data that a route ignores is Unenforceable, or
+// is a near miss of a restriction among the route's fields.
+func CheckIgnored(fields engine.Fields, data map[string]any, ignored []string) error {
 	for _, name := range ignored {
 		if r, listed := unenforceable[name]; listed && r.restricts(data[name]) {
 			return apierror.BadRequest("Grove cannot enforce %s, and nothing was done: %s", name, r.instead)
 		}
 	}
-	return nil
+	return CheckNearMisses(fields, data, ignored)
 }

@@ -10,12 +10,12 @@ func TestLoginFieldsAreRefusedUnlessTheyChangeNothing(t *testing.T) {
 		"allowed_organizations":       {[]any{"acme", []any{"acme"}}, []any{[]any{}, ""}},
 	} {
 		for _, value := range c.refused {
-			if CheckIgnored(map[string]any{name: value}, []string{name}) == nil {
+			if CheckIgnored(nil, map[string]any{name: value}, []string{name}) == nil {
 				t.Errorf("%s=%v: got no error, want a refusal", name, value)
 			}
 		}
 		for _, value := range c.accepted {
-			if err := CheckIgnored(map[string]any{name: value}, []string{name}); err != nil {
+			if err := CheckIgnored(nil, map[string]any{name: value}, []string{name}); err != nil {
 				t.Errorf("%s=%v: got %v, want no error", name, value, err)
 			}
 		}

@@ -2,7 +2,9 @@ package gatewayapi
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 )
 
 // Web frameworks let a client replace the method or the path of its request with these headers.
@@ -34,8 +36,11 @@ func (g *gateway) checkOverrides(h http.Header, t target) error {
 
 // checkGroveHeaders implements refuseParameter.
 func checkGroveHeaders(r *http.Request) error {
-	if r.URL.RawQuery == "" || !r.URL.Query().Has(refuseParameter) {
+	if !strings.Contains(r.URL.RawQuery, refuseParameter) {
 		return nil
+	}
+	if query, err := url.ParseQuery(r.URL.RawQuery); err == nil && !query.Has(refuseParameter) {
+		return nil // after an error, query may have lost the parameter
 	}
 	for name := range r.Header {
 		if IsGroveHeader(name) {

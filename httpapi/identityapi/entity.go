@@ -44,7 +44,10 @@ func entityRoutes() []request.Route {
 			Path: "identity/entity/batch-delete",
 			Ops:  request.Ops{acl.Update: write(engine.Fields{"entity_ids": engine.Strings}, deleteEntities)},
 		},
-		{Path: "identity/entity/merge", Ops: request.Ops{acl.Update: write(mergeFields, mergeEntities)}},
+		{
+			Path: "identity/entity/merge", Entrance: request.BySudo,
+			Ops: request.Ops{acl.Update: write(mergeFields, mergeEntities)},
+		},
 	}
 }
 

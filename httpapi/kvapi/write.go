@@ -12,7 +12,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var writeFields = engine.Fields{"data": engine.Object, "options": engine.Object}
+var (
+	optionFields = engine.Fields{"cas": engine.Integer}
+	writeFields  = engine.Fields{"data": engine.Object, "options": engine.Object}.With(optionFields)
+)
 
 // The number of versions for which a write carries bindings: in a first attempt without rivals, and at most.
 // The latter exceeds the number of requests that a cluster runs at once by default.
@@ -64,17 +67,39 @@ func decodeWrite(rq *request.Context) (data map[string]any, cas fsm.CheckAndSet,
 		if err := field.RefuseDryRun(field.DryRunValues(options)); err != nil {
 			return nil, 0, err
 		}
-		v, ignored, _, err := field.Decode(engine.Fields{"cas": engine.Integer}, options, nil)
+		v, ignored, _, err := field.Decode(optionFields, options, nil)
 		if err != nil {
 			return nil, 0, apierror.BadRequest("error parsing check-and-set parameter: " +
 				"options.cas must be a whole number")
+		}
+		if err := field.CheckNearMisses(optionFields, options, ignored); err != nil {
+			return nil, 0, err
 		}
 		if len(ignored) > 0 {
 			rq.Advise("The option %s was ignored: cas is the only one", request.QuoteName(ignored[0]))
 		}
 		cas = checkAndSet(v, "cas")
 	}
+	if cas, err = withCASBesideData(rq, cas); err != nil {
+		return nil, 0, err
+	}
 	return rq.Fields.Object("data"), cas, rq.Wrapper().CheckAfterEffect()
+}
+
+// withCASBesideData returns the check-and-set of a request whose options ask for inOptions. Beside data, a 0
+// is ignored as in Vault, because Terraform sends it with every write.
+func withCASBesideData(rq *request.Context, inOptions fsm.CheckAndSet) (fsm.CheckAndSet, error) {
+	beside := checkAndSet(rq.Fields, "cas")
+	switch {
+	case beside == 0:
+		return inOptions, nil
+	case rq.Fields.Integer("cas") == 0:
+		rq.IgnoredFields = wire.Union(rq.IgnoredFields, []string{"cas"})
+		return inOptions, nil
+	case inOptions != 0 && inOptions != beside:
+		return 0, apierror.BadRequest("cas and options.cas differ, and nothing was done: send only options.cas")
+	}
+	return beside, nil
 }
 
 // checkAndSet converts a field that holds an expected version. No version matches a negative number.

@@ -74,10 +74,7 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if err != nil && address != "" {
 		return nil, apierror.BadRequest("client_address must be an IP address")
 	}
-	required, err := requiredScopes(rq)
-	if err != nil {
-		return nil, err
-	}
+	required := requiredScopes(rq)
 	server, err := readResourceServer(rq, "audience")
 	if err != nil {
 		return nil, err

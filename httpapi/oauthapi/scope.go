@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -29,12 +28,8 @@ func scopeText(policies []string) string {
 
 // requiredScopes returns the scopes in the body and in the query of an introspection. Many gateways
 // can configure only the URL, and ignoring its scopes would admit every token.
-func requiredScopes(rq *request.Context) (string, error) {
-	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
-	if err != nil {
-		return "", apierror.BadRequest("the query of the URL must be percent-encoded")
-	}
-	return strings.Join(append(query["scope"], rq.Fields.Text("scope")), " "), nil
+func requiredScopes(rq *request.Context) string {
+	return strings.Join(append(rq.Input.HTTP.URL.Query()["scope"], rq.Fields.Text("scope")), " ")
 }
 
 // hasScopes reports whether the member "scope" of claims has all of the required scopes, which

@@ -93,6 +93,9 @@ func (p *callerPermission) Permitted() bool {
 	rt, d := rq.Auth.route, &rq.Auth.Decision
 	rq.Auth.bound = *rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity)
 	rules := &rq.Auth.bound
+	if rules.NeedsMounts() {
+		*rules = *rules.WithMounts(&rq.Auth.rules.mounts)
+	}
 	asked := rq.ACLRequest(rt)
 	*d = rules.Allowed(asked)
 	rq.Auth.DecidedBy = rules
@@ -131,7 +134,7 @@ type pathPermission Context
 
 func (p *pathPermission) Permitted() bool {
 	rq, rt := (*Context)(p), p.Auth.route
-	granted := rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity).Capabilities(rq.Path)
+	granted := rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity).WithMounts(&rq.Auth.rules.mounts).Capabilities(rq.Path)
 	has := func(capability string) bool { return slices.Contains(granted, capability) }
 	switch {
 	case rt.Enters(ByToken) || has(policy.Root):

@@ -231,6 +231,7 @@ type pendingACL struct {
 	loaded  *loadedRights
 	creator *EntityValues
 	prefix  string // see acl.ACL.Below
+	mounts  kvMounts
 }
 
 // lookUpACL is the part of TokenACL that needs the state machine's lock. identifyCaller calls it in
@@ -252,6 +253,9 @@ func (s ScopeReader) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, 
 	}
 	p := s.lookUpRights(v, rec, s.effectiveRights(v, rec, anyCase), values)
 	p.prefix = prefix
+	if p.cached == nil || p.cached.NeedsMounts() {
+		p.mounts = kvMountsOf(v)
+	}
 	return p
 }
 
@@ -280,16 +284,30 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 // TokenACL returns the ACL of a token for the paths of the namespace that s reads. It allows nothing
 // unless that namespace is the token's own or lies below it. For anyCase, see acl.CompileCaseInsensitive.
 func (s ScopeReader) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
+	return s.tokenACL(rec, anyCase, true)
+}
+
+// ExternalACL is TokenACL for the resources outside Grove. They lie in no mount, which saves a gateway's
+// check two allocations.
+func (s ScopeReader) ExternalACL(rec *token.Record, anyCase int) *acl.ACL {
+	return s.tokenACL(rec, anyCase, false)
+}
+
+func (s ScopeReader) tokenACL(rec *token.Record, anyCase int, inMounts bool) *acl.ACL {
 	l := aclLookups.Get().(*aclLookup)
 	defer func() {
 		*l = aclLookup{}
 		aclLookups.Put(l)
 	}()
 	s.View(func(v fsm.ScopeView) { l.pending = s.lookUpACL(v, rec, anyCase, &l.values) })
-	if l.values.id == "" {
-		return s.compileACL(&l.pending)
+	rules := s.compileACL(&l.pending)
+	if inMounts && rules.NeedsMounts() {
+		rules = rules.WithMounts(new(l.pending.mounts))
 	}
-	return s.compileACL(&l.pending).For(new(l.values))
+	if l.values.id == "" {
+		return rules
+	}
+	return rules.For(new(l.values))
 }
 
 // aclLookup holds the results of the view in TokenACL, which would otherwise allocate a kilobyte for each call.
@@ -340,6 +358,7 @@ type TokenPolicies struct {
 	Names    []string // includes policies that do not exist
 	existing []policy.Policy
 	values   EntityValues
+	mounts   kvMounts
 
 	// Rules and Ceilings are the limits that take effect, in the order of token.Limits.
 	Rules    []token.RuleSet
@@ -366,6 +385,7 @@ func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 		p = TokenPolicies{
 			Names: r.names, existing: loaded.own.list, values: entityValues(v, rec, true), Rules: loaded.rules,
 		}
+		p.mounts = kvMountsOf(v)
 		p.Ceilings = p.describe(loaded.ceilings, creator)
 		p.Withheld = p.describe(loaded.withheld, creator)
 		p.Denying = p.describe(loaded.denying, creator)
@@ -381,7 +401,7 @@ func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 // describe returns the ceilings with the values for their templates.
 func (p TokenPolicies) describe(ceilings []loadedCeiling, creator *EntityValues) (all []TokenPolicies) {
 	for _, c := range ceilings {
-		ceiling := TokenPolicies{Names: c.names, existing: c.list, values: p.values}
+		ceiling := TokenPolicies{Names: c.names, existing: c.list, values: p.values, mounts: p.mounts}
 		if c.ofCreator {
 			ceiling.values = *creator
 		}
@@ -434,5 +454,10 @@ func (p TokenPolicies) Review(api acl.API, paths ...string) []string {
 
 // Explain decides r as the token's ACL does without its limits, and finds the rules behind the decision.
 func (p TokenPolicies) Explain(anyCase int, r acl.Request) acl.Explanation {
-	return acl.ExplainFor(&p.values, p.existing, anyCase, r)
+	return acl.ExplainFor(&p.values, &p.mounts, p.existing, anyCase, r)
+}
+
+// ExplainInline decides r by one of the sets in Rules.
+func (p TokenPolicies) ExplainInline(set token.RuleSet, anyCase int, r acl.Request) acl.InlineExplanation {
+	return acl.ExplainInline(set, &p.mounts, anyCase, r)
 }

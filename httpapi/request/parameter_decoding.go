@@ -25,6 +25,7 @@ func (d *decoder) Decoding() *acl.Decoding {
 	updatesExisting := d.rq.Op == acl.Update && d.route.Exists != nil
 	d.result = &acl.Decoding{
 		Fields: op.Fields, Captured: d.rq.pathVariables(), Overwrites: d.rq.Op == acl.Patch || updatesExisting,
+		MayForward: !op.StoresBody,
 	}
 	if op.Defaults == nil && op.Fields["dry_run"] != 0 {
 		op.Defaults = func(*Context) map[string]any { return map[string]any{"dry_run": false} }

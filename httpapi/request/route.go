@@ -7,6 +7,7 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -156,10 +157,18 @@ func (rt *Route) Resolve(rq *Context) (Operation, error) {
 	var err error
 	rq.Fields, rq.IgnoredFields, rq.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
 		rq.pathVariables())
-	if err == nil && op.Write && !op.StoresBody {
-		err = field.CheckIgnored(rq.Input.Data, rq.IgnoredFields)
+	if err == nil && (op.Write || rq.Op == acl.Update) && !op.StoresBody {
+		err = field.CheckIgnored(rt.AllFields(&op), rq.Input.Data, rq.IgnoredFields)
 	}
 	return op, err
+}
+
+// AllFields returns the fields of op, or nil if a plugin may have others.
+func (rt *Route) AllFields(op *Operation) engine.Fields {
+	if rt.CallsPlugin {
+		return nil
+	}
+	return op.Fields
 }
 
 // PathVariable returns a variable of the path, or "". Unlike Fields, it never has a value of the body.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -21,11 +20,9 @@ func (op Operation) Strict() Operation {
 // CheckParameters refuses unknown parameters. In the query of a POST or PUT, it refuses all
 // parameters except dry_run.
 func CheckParameters(rq *Context, allowed engine.Fields) error {
-	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
+	query := rq.Input.HTTP.URL.Query()
 	delete(query, "dry_run")
 	switch method, unknown := rq.Input.HTTP.Method, rq.IgnoredFields; {
-	case err != nil:
-		return apierror.BadRequest("the query is not URL-encoded: %v", err)
 	case (method == http.MethodPost || method == http.MethodPut) && len(query) > 0:
 		return apierror.BadRequest("only dry_run is allowed in the query: send the other parameters in the body")
 	case len(unknown) > 0:

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/nodestatus"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -43,7 +44,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	out, path := wire.Writer{HTTP: w, Log: h.Log}, r.URL.Path
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	switch {
+	switch queryErr := field.CheckQuery(r.URL.RawQuery); {
+	case queryErr != nil && !wire.IsCheckPath(path): // the query of a gateway is that of its application
+		out.WriteError(apierror.From(queryErr))
 	case reads && path == "/v1/sys/seal-status":
 		out.WritePlain(&wire.Response{PlainBody: h.sealStatus()}, path)
 	case h.Keys != nil && path == "/v1/sys/unseal":

@@ -254,7 +254,14 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 	if err != nil {
 		return err
 	}
-	adviseOfUnknownKeys(rq, "config", ignored)
+	if err := checkUnknownKeys(rq, "config", configFields, config, ignored); err != nil {
+		return err
+	}
+	if err := field.CheckNearMisses(configFields, rq.Input.Data, rq.IgnoredFields); err != nil {
+		if err := apierror.BadRequest("%v inside config", err); err != nil {
+			return err
+		}
+	}
 	if err := checkVersion(mt, requestedVersion(rq)); err != nil {
 		return err
 	}
@@ -304,6 +311,12 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 		retryFailedBelow(rq, strings.TrimSuffix(path, "/"), &r)
 	}
 	return nil, err
+}
+
+// checkUnknownKeys advises of the keys of a nested object that fields lacks, and refuses their near misses.
+func checkUnknownKeys(rq *request.Context, object string, fields engine.Fields, sent map[string]any, keys []string) error {
+	adviseOfUnknownKeys(rq, object, keys)
+	return field.CheckNearMisses(fields, sent, keys)
 }
 
 func adviseOfUnknownKeys(rq *request.Context, object string, keys []string) {

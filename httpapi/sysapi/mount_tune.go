@@ -241,11 +241,14 @@ func tuneOtherFields(rq *request.Context, mt *mount.Mount, v engine.Values) erro
 
 func tuneLockout(rq *request.Context, l *mount.Lockout, config map[string]any) error {
 	const documentedReset = "lockout_counter_reset" // the name in OpenBao's manual
-	v, ignored, _, err := field.Decode(lockoutGroup.Kinds().With(engine.Fields{documentedReset: engine.Seconds}), config, nil)
+	fields := lockoutGroup.Kinds().With(engine.Fields{documentedReset: engine.Seconds})
+	v, ignored, _, err := field.Decode(fields, config, nil)
 	if err != nil {
 		return err
 	}
-	adviseOfUnknownKeys(rq, "user_lockout_config", ignored)
+	if err := checkUnknownKeys(rq, "user_lockout_config", fields, config, ignored); err != nil {
+		return err
+	}
 	if l.ByDefault && len(v) > 0 {
 		*l = mount.Lockout{}
 	}

@@ -44,7 +44,7 @@ func previewPolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error
 	}
 	data.Rules = acl.ChangedRules(rq.Clock().Calendar(), &old, &next)
 	data.Settings = changedSettings(rq.Clock().Calendar(), &old, &next)
-	effects := newPolicyEffects(rq.Scope(), acl.NewChange(old.InForce(now), next.InForce(now)))
+	effects := newPolicyEffects(rq.Scope(), acl.NewChange(old.InForce(now), next.InForce(now), rq.Scope().KVMounts()))
 	holders, err := findPolicyHolders(rq, name, effects)
 	if err != nil {
 		return nil, err

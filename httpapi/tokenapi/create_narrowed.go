@@ -81,9 +81,11 @@ func (d *tokenDraft) parseRules(name string, parse func(string) (string, error))
 // rights, so that the creator does not learn of the others.
 func (d *tokenDraft) reviewRules(rules token.RuleSet) error {
 	api := d.rq.Scope().VisibleLintAPI(&d.rq.Caller)
-	for _, pattern := range rules.Deny {
-		if err := acl.CheckInlineDeny(api, pattern); err != nil {
-			return apierror.BadRequest("field deny: rule %.100q: %v", pattern, err)
+	if !d.rq.Node.SupportsVersion(acl.NameDenyVersion) {
+		for _, pattern := range rules.Deny {
+			if err := acl.CheckInlineDeny(api, pattern); err != nil {
+				return apierror.BadRequest("field deny: rule %.100q: %v", pattern, err)
+			}
 		}
 	}
 	d.rq.Warnings = append(d.rq.Warnings, acl.ReviewInline(api, rules)...)

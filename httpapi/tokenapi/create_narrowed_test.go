@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
@@ -105,7 +106,9 @@ func TestNarrowingRefusesBadInput(t *testing.T) {
 
 func TestDenyNamesAPathOfVersionedKV(t *testing.T) {
 	t.Parallel()
-	s := newDelegationServer(t)
+	s := apitest.NewServer(t)
+	s.Apply(&fsm.SetClusterVersion{Version: acl.NameDenyVersion - 1})
+	addShopPolicies(s)
 	s.Post(rootID, "sys/mounts/team", obj{"type": "kv-v2"}).Want(204)
 	for _, name := range []string{"prod/*", "prod/db", "prod*", "database/+", "config/*"} {
 		s.Post(rootID, "auth/token/create", obj{"deny": "team/" + name}).Refused(400, "deny team/+/"+name+" instead")
@@ -117,9 +120,12 @@ func TestDenyNamesAPathOfVersionedKV(t *testing.T) {
 	createBy(s, stranger, "create", obj{"deny": "team/prod/*"})
 
 	s.Post(rootID, "team/data/prod/db", obj{"data": obj{"password": "x"}}).Want(200)
-	id := createBy(s, rootID, "create", obj{"deny": "team/+/prod/*"})
-	for _, section := range []string{"data", "metadata", "subkeys"} {
-		s.Get(id, "team/"+section+"/prod/db").Want(403)
+	s.RaiseClusterVersion()
+	for _, pattern := range []string{"team/+/prod/*", "team/prod/*"} {
+		id := createBy(s, rootID, "create", obj{"deny": pattern})
+		for _, section := range []string{"data", "metadata", "subkeys"} {
+			s.Get(id, "team/"+section+"/prod/db").Want(403)
+		}
 	}
 }
 

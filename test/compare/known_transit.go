@@ -30,6 +30,10 @@ var knownInTransit = []knownKind{
 		withInput(`request\.input`, ""), anyOf(
 			onlyGroveRefuses("the input is empty"), inField("readable", "false", "true"),
 			inField(item+"error", "text", absent), inField(item+"(signature|key_version|valid)", "0|false|"+absent, ".*"))),
+	known("a missing `input`", "refused", withInput(`request\.input`, ""),
+		anyOf(onlyGroveRefuses("missing input"), inField("readable", "false", "true"))),
+	known("a useless `context`", "for a new key", inStep("create"), withInput(`request\.context`, ".+"),
+		onlyGroveRefuses("context has no effect")),
 	known("`algorithm` in `verify`", "the peer rejects a correct HMAC", inStep("verify .*"),
 		withInput(`request\.algorithm`, "sha.*"),
 		not(withInput(`call\.altered`, "input")), inField("("+item+")?valid", "true", "false|"+absent)),

@@ -32,8 +32,8 @@ grove write auth/token/roles/ci token_bind_certificate=true`)
 grove write -namespace=red auth/token/roles/jobs disallowed_policies=admin allow_all_other_policies=true`)
 	o.mend("has disallowed policies and no allowed ones", "", "POLICIES", "default")
 
-	o.run(`grove secrets enable -path=kv kv-v2; echo 'path "kv/payroll" { capabilities = ["deny"] }' | grove policy write old -`)
-	o.mend("has a deny that misses the secrets", `echo 'path "kv/+/payroll" { capabilities = ["deny"] }' >old.hcl`, "FILE", "old.hcl")
+	o.run(`grove secrets enable -path=kv kv-v2; echo 'path "kv/data/payroll/" { capabilities = ["deny"] }' | grove policy write old -`)
+	o.mend("has a deny that misses the secrets", `echo 'path "kv/payroll/*" { capabilities = ["deny"] }' >old.hcl`, "FILE", "old.hcl")
 
 	o.run(`printf '[req]\ndistinguished_name=name\n[name]\n' >ca.cnf
 openssl req -config ca.cnf -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=Old -days 900 \

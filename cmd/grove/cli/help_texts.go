@@ -202,7 +202,7 @@ var descriptions = map[string]string{
 		"The change applies at once to the tokens of its members.",
 	"identity lookup": "Show the entity that an account at a login method belongs to.",
 	"identity merge": "Merge entities into another one, which takes over their aliases, groups and tokens. " +
-		"Their policies and metadata are lost.",
+		"Their policies and metadata are lost. The token needs sudo on identity/entity/merge.",
 	"identity offboard": "Revoke all tokens of an entity, from every login method, " +
 		"with their descendants and leases, in one step. " +
 		"With -disable, the same step prevents new logins. " +

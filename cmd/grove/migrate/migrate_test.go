@@ -381,7 +381,7 @@ func TestRuleWithoutEffectOnBothServersIsOnlyAdvice(t *testing.T) {
 	p := newPair(t)
 	p.writeOld("sys/mounts/kv", obj{"type": "kv-v2"})
 	p.copyExactly()
-	p.writeOld("sys/policies/acl/web", obj{"policy": `path "kv/*" { capabilities = ["read"] } path "kv/stripe" { capabilities = ["deny"] }`})
+	p.writeOld("sys/policies/acl/web", obj{"policy": `path "kv/*" { capabilities = ["read"] } path "kv/stripe" { capabilities = ["update"] }`})
 	wantMention(t, p.copyExactly().Advice, "KV version 2")
 }
 

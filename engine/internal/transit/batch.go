@@ -21,6 +21,8 @@ type operation struct {
 	failed result
 	// refusesPartly is true if a refused item changes the status of the batch, as in Vault.
 	refusesPartly bool
+	// isHMAC reports whether an item computes or verifies an HMAC. It may be nil.
+	isHMAC func(item engine.Values) bool
 	// warnings concern the whole request.
 	warnings []string
 }
@@ -49,7 +51,11 @@ func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error)
 	if len(items) == 0 {
 		return nil, engine.Invalid("missing batch input to process")
 	}
-	warnings := append(k.warnOfContext(items...), op.warnings...)
+	for _, f := range k.uselessBesideBatch(items) {
+		if err := k.checkUseless(f); err != nil {
+			return nil, err
+		}
+	}
 	turns, results, refused := turnsOf(k.rq), make([]result, len(items)), 0
 	defer turns.stop()
 	for i, item := range items {
@@ -58,10 +64,14 @@ func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error)
 				return nil, err
 			}
 		}
-		r, err := op.run(item)
+		var r result
+		err := k.checkUseless(k.uselessContext(item, op.isHMAC != nil && op.isHMAC(item)))
+		if err == nil {
+			r, err = op.run(item)
+		}
 		switch refusal, _ := errors.AsType[*fsm.Error](err); {
 		case err == nil && !isBatch:
-			return &engine.Response{Data: r, Warnings: warnings}, nil
+			return &engine.Response{Data: r, Warnings: append(k.warnings, op.warnings...)}, nil
 		case err != nil && isBatch && refusal != nil && refusal.Code == fsm.Invalid:
 			r = result{"error": refusal.Message}
 			maps.Copy(r, op.failed)
@@ -71,31 +81,11 @@ func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error)
 		}
 		r[engine.ReferenceField], results[i] = item.Text(engine.ReferenceField), r
 	}
-	rs := &engine.Response{Data: result{"batch_results": results}, Warnings: append(warnings, ignoredBesideBatch(k.rq)...)}
+	rs := &engine.Response{Data: result{"batch_results": results}, Warnings: append(k.warnings, op.warnings...)}
 	if refused > 0 && op.refusesPartly {
 		setPartialStatus(k.rq, rs, refused < len(items))
 	}
 	return rs, nil
-}
-
-func hasContext(item engine.Values) bool { return item.Text("context") != "" }
-
-// warnOfContext tells a client that relies on a separation which does not exist.
-func (k *key) warnOfContext(items ...engine.Values) []string {
-	if k.Derived || !slices.ContainsFunc(items, hasContext) {
-		return nil
-	}
-	return []string{"context has no effect and separates nothing, because the key is not derived"}
-}
-
-// ignoredBesideBatch warns of fields that the client may believe to protect all items.
-func ignoredBesideBatch(rq *engine.Request) (warnings []string) {
-	for _, name := range []string{"context", "associated_data"} {
-		if rq.Text(name) != "" {
-			warnings = append(warnings, name+" has no effect beside batch_input: send it in each item")
-		}
-	}
-	return warnings
 }
 
 // setPartialStatus sets the status of a batch with refused items.

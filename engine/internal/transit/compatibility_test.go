@@ -14,23 +14,60 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
 )
+
+func TestOnlyANewKeyRefusesAUselessContext(t *testing.T) {
+	for name, isNew := range map[string]bool{"new": true, "made beside an old server": false} {
+		t.Run(name, func(t *testing.T) {
+			m := newMount(t)
+			create := func(h engine.Handler, v values) {
+				rq := m.Request(engine.Write, "", v)
+				rq.SupportsVersion = func(uint32) bool { return isNew }
+				if _, err := m.Serve(t.Context(), rq, h); err != nil {
+					t.Fatal(err)
+				}
+			}
+			create(m.backend.createKey, values{"name": "plain"})
+			create(m.backend.createKey, values{"name": "derived", "derived": true})
+			create(m.backend.createKey, values{"name": "signer", "type": "ed25519"})
+			create(m.backend.encrypt, values{"name": "upserted", "plaintext": hello})
+			check := func(path string, v values, text string) {
+				t.Helper()
+				if isNew {
+					m.Refused(fsm.Invalid, text, engine.Write, path, v)
+				} else {
+					m.Warns(path, v, text)
+				}
+			}
+			in := with(values{"plaintext": hello, "input": hello, "context": hello}, m.Write("encrypt/plain", values{"plaintext": hello}))
+			for _, path := range []string{
+				"encrypt/plain", "encrypt/upserted", "decrypt/plain", "rewrap/plain", "datakey/wrapped/plain", "sign/signer",
+			} {
+				check(path, in, "not derived")
+			}
+			check("verify/signer", with(in, m.Write("sign/signer", values{"input": hello})), "not derived")
+			check("hmac/derived", in, "never derived")
+			check("verify/derived", with(in, m.Write("hmac/derived", values{"input": hello})), "never derived")
+			for _, field := range []string{"context", "associated_data"} {
+				check("encrypt/plain", values{field: hello, "batch_input": []values{{"plaintext": hello}}}, "beside batch_input")
+			}
+			items := m.Write("decrypt/plain", values{"batch_input": []values{in}})["batch_results"].([]result)
+			if refused := items[0]["error"] != nil; refused != isNew {
+				t.Errorf("got the item %v, want it refused: %v", items[0], isNew)
+			}
+		})
+	}
+}
 
 func TestFieldsWithoutEffectGetAWarning(t *testing.T) {
 	m := newMount(t)
-	in := values{"plaintext": hello, "input": hello, "ciphertext": m.encrypt(), "context": hello}
-	m.Write("keys/derived", values{"derived": true})
 	m.Write("keys/signer", values{"type": "ed25519"})
-	for _, path := range []string{"encrypt/k", "decrypt/k", "rewrap/k", "datakey/wrapped/k", "sign/signer", "hmac/k"} {
-		m.Warns(path, in, "not derived")
-	}
-	m.Warns("decrypt/k", values{"batch_input": []values{in, in}}, "not derived")
-	m.Warns("hmac/derived", in, "never derived")
-	mac := m.Write("hmac/derived", values{"input": hello})
-	m.Is(m.Write("verify/derived", with(in, mac, values{"marshaling_algorithm": "raw"})), "valid", true)
+	mac := m.Write("hmac/signer", values{"input": hello})
+	m.Is(m.Write("verify/signer", with(mac, values{"input": hello, "marshaling_algorithm": "raw"})), "valid", true)
 
-	unusual := values{"signature_algorithm": "ed25519", "prehashed": true}
-	m.Warns("sign/signer", unusual, "no RSA key", "input is missing")
+	unusual := values{"signature_algorithm": "ed25519", "prehashed": true, "input": ""}
+	m.Warns("sign/signer", unusual, "no RSA key")
 	m.Is(m.Write("verify/signer", with(unusual, mac, m.Write("sign/signer", unusual))), "valid", true)
 	m.Advises("keys/missing/soft-delete-restore", nil, "no such key")
 	m.Write("cache-config", values{"size": int64(50)})

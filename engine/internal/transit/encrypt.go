@@ -1,6 +1,7 @@
 package transit
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"slices"
@@ -65,7 +66,9 @@ func (b *backend) keyForEncryption(ctx context.Context, rq *engine.Request) (*ke
 	}
 	items, _ := rq.Items()
 	derived := slices.ContainsFunc(items, hasContext)
-	return b.generateKey(ctx, rq, settings{typ: t, Derived: derived, Convergent: rq.Boolean("convergent_encryption")})
+	return b.generateKey(ctx, rq, settings{
+		typ: t, Derived: derived, Convergent: rq.Boolean("convergent_encryption"), Strict: createsStrictKeys(rq),
+	})
 }
 
 func (b *backend) decrypt(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
@@ -107,7 +110,7 @@ func (b *backend) generateDataKey(_ context.Context, rq *engine.Request) (*engin
 		return nil, err
 	}
 	bound, err := k.bindingOf(rq.Values)
-	if err != nil {
+	if err := cmp.Or(err, k.checkContext()); err != nil {
 		return nil, err
 	}
 	dataKey, err := randomBytes(rq, int(bits/8))
@@ -118,5 +121,5 @@ func (b *backend) generateDataKey(_ context.Context, rq *engine.Request) (*engin
 	if err == nil && form == "plaintext" {
 		r["plaintext"] = base64.StdEncoding.EncodeToString(dataKey)
 	}
-	return &engine.Response{Data: r, Warnings: k.warnOfContext(rq.Values)}, err
+	return &engine.Response{Data: r, Warnings: k.warnings}, err
 }

@@ -33,6 +33,9 @@ func (b *backend) importKey(ctx context.Context, rq *engine.Request) (*engine.Re
 	if err != nil {
 		return nil, err
 	}
+	if err := k.checkContext(); err != nil {
+		return nil, err
+	}
 	v, err := k.importedVersion(ctx)
 	if err != nil {
 		return nil, err

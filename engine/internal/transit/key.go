@@ -37,6 +37,9 @@ type settings struct {
 	Size       int    `json:"size,omitempty"` // of an HMAC key, in bytes
 	Derived    bool   `json:"derived,omitempty"`
 	Convergent bool   `json:"convergent,omitempty"`
+	// Strict refuses a context that the key cannot apply. A key from a backup or from before strictKeyVersion
+	// lacks it.
+	Strict bool `json:"strict,omitempty"`
 
 	Exportable      bool `json:"exportable,omitempty"`
 	BackupAllowed   bool `json:"backup_allowed,omitempty"`
@@ -73,6 +76,7 @@ type key struct {
 	name, folder string
 	backend      *backend
 	rq           *engine.Request
+	warnings     []string // see checkUseless
 }
 
 func keyExists(rq *engine.Request) bool {

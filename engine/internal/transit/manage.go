@@ -50,6 +50,14 @@ func (b *backend) readKey(ctx context.Context, rq *engine.Request) (*engine.Resp
 	if k == nil {
 		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
+	return k.describeForContext(ctx)
+}
+
+// describeForContext is describe for the routes that have the field context.
+func (k *key) describeForContext(ctx context.Context) (*engine.Response, error) {
+	if err := k.checkContext(); err != nil {
+		return nil, err
+	}
 	return k.describe(ctx)
 }
 
@@ -59,7 +67,7 @@ func requestedSettings(rq *engine.Request, typeName string) (settings, error) {
 	return settings{
 		typ: t, Derived: rq.Boolean("derived"), Convergent: rq.Boolean("convergent_encryption"),
 		Exportable: rq.Boolean("exportable"), BackupAllowed: rq.Boolean("allow_plaintext_backup"),
-		RotationPeriod: rq.Seconds("auto_rotate_period"),
+		RotationPeriod: rq.Seconds("auto_rotate_period"), Strict: createsStrictKeys(rq),
 	}, err
 }
 
@@ -83,7 +91,7 @@ func (b *backend) createKey(ctx context.Context, rq *engine.Request) (*engine.Re
 	if err != nil {
 		return nil, err
 	}
-	rs, err := k.describe(ctx)
+	rs, err := k.describeForContext(ctx)
 	if existed && err == nil {
 		rs.Warnings = append(rs.Warnings, fmt.Sprintf("key %s already existed", k.name))
 	}

@@ -6,7 +6,8 @@ intro: |
 parameters:
   name: (example orders) The name of the key.
   key_version: The version of the key to use. By default, it is the latest.
-  context: The context in base64, which a derived key requires and any other key ignores with a warning.
+  context: The context in base64, which a derived key requires and any other key refuses. A restored key
+    ignores a useless context with a warning, unless a policy lists its values.
   nonce: (compat) The nonce of a restored key with Vault's first convergent scheme.
   padding_scheme: (compat) With `pkcs1v15`, an RSA key with `allow_pkcs1v15_decryption` also decrypts that padding.
   decrypt_padding_scheme: (compat) As `padding_scheme` of a decryption.
@@ -17,7 +18,7 @@ parameters:
   partial_failure_response_code: (default 400) The status of a batch in which some items, but not
     all, were refused.
   ciphertext: The ciphertext, with its prefix.
-  input: The data in base64.
+  input: The data in base64. The request, or each item of its batch, must have it.
   hash_algorithm: (default sha2-256; example sha2-256) One of `sha1`, `sha2-224`, `sha2-256`,
     `sha2-384`, `sha2-512`, `sha3-224`, `sha3-256`, `sha3-384` and `sha3-512`, or `none` for a
     prehashed `pkcs1v15` signature. Ed25519 ignores it.
@@ -192,7 +193,7 @@ routes:
   - route: POST hmac/{name}
     summary: Computes an HMAC. Each version of each key has a separate secret for that.
     parameters:
-      context: (compat) It has no effect, because the key of an HMAC is never derived.
+      context: (compat) It is refused as for a key that is not derived, because the key of an HMAC never is.
     data:
       hmac: (string; optional) The HMAC, which starts with the version.
       batch_results: (list of object; optional) For a batch, the `hmac` or an `error` for each item,
@@ -318,7 +319,7 @@ routes:
         key in PKCS 8 and DER.
       type: (default aes256-gcm96) The type of the key, as for a new one.
       derived: Each request must name a context.
-      context: (compat) It has no effect.
+      context: (compat) It has no effect, and is refused without `derived`.
       convergent_encryption: Equal plaintexts in one context get equal ciphertexts.
       allow_rotation: Grove may rotate the key. After that, no further version can be imported.
     example:

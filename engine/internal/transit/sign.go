@@ -42,9 +42,6 @@ func warnOfSignFields(v engine.Values) (warnings []string) {
 	if !slices.Contains([]string{"", "pss", "pkcs1v15"}, v.Text("signature_algorithm")) {
 		warnings = append(warnings, "signature_algorithm has no effect, because the key is no RSA key")
 	}
-	if !v.Has("input") && !isBatch(v) {
-		warnings = append(warnings, "input is missing, so the signature is that of empty data")
-	}
 	return warnings
 }
 
@@ -53,13 +50,10 @@ func isBatch(v engine.Values) bool {
 	return items != nil
 }
 
-// inputOf returns the data to sign or verify. As in Vault, only the item of a batch must have the field.
-// It refuses an empty hash, for which anyone can make an ECDSA signature.
+// inputOf returns the data to sign or verify. It refuses an empty hash, for which anyone can make an
+// ECDSA signature.
 func (k *key) inputOf(item engine.Values, prehashed bool) ([]byte, error) {
 	input, err := requiredBytes(item, "input")
-	if !item.Has("input") && !isBatch(k.rq.Values) {
-		err = nil
-	}
 	if err == nil && prehashed && k.typ != ed25519Type && len(input) == 0 {
 		return nil, engine.Invalid("the input is empty: with prehashed, it must be a hash")
 	}
@@ -120,10 +114,9 @@ func (k *key) pairFor(v *version, item engine.Values) (crypto.Signer, crypto.Pub
 func (b *backend) verify(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	items, _ := rq.Items()
 	s, err := parseScheme(rq.Values, k.typ)
-	op := operation{failed: result{"valid": false}}
+	op := operation{failed: result{"valid": false}, isHMAC: func(item engine.Values) bool { return !hasSignature(item) }}
 	switch {
-	case !slices.ContainsFunc(items, hasSignature):
-		op.warnings = k.warnOfHMACContext()
+	case !slices.ContainsFunc(items, hasSignature): // an HMAC needs no scheme
 	case err != nil:
 		return nil, err
 	case slices.ContainsFunc(items, func(item engine.Values) bool { return hasSignature(item) && item.Text("hmac") != "" }):
@@ -177,7 +170,8 @@ func (b *backend) hmac(ctx context.Context, rq *engine.Request, k *key) (*engine
 	if _, err := engine.ParseHash(rq.Text("algorithm")); err != nil {
 		return nil, err
 	}
-	return k.serve(ctx, operation{warnings: k.warnOfHMACContext(), run: func(item engine.Values) (result, error) {
+	always := func(engine.Values) bool { return true }
+	return k.serve(ctx, operation{isHMAC: always, run: func(item engine.Values) (result, error) {
 		input, err := requiredBytes(item, "input")
 		if err != nil {
 			return nil, err
@@ -206,14 +200,6 @@ func (k *key) verifyHMAC(algorithm string, item engine.Values) (bool, error) {
 	}
 	sum, err := v.hmac(algorithm, input)
 	return err == nil && hmac.Equal(sum, claimed), err
-}
-
-// warnOfHMACContext covers the keys that warnOfContext does not.
-func (k *key) warnOfHMACContext() []string {
-	if items, _ := k.rq.Items(); !k.Derived || !slices.ContainsFunc(items, hasContext) {
-		return nil
-	}
-	return []string{"context has no effect and separates nothing, because the key of an HMAC is never derived"}
 }
 
 func (v *version) hmac(algorithm string, input []byte) ([]byte, error) {

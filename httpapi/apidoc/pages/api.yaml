@@ -26,6 +26,10 @@ intro: |
   existing object changes only the parameters that it sends. A parameter that is marked as required
   can then be omitted.
 
+  A write is refused if an unknown parameter has a value and resembles one of the route's restrictions, such
+  as `token_bound_cidr` or the flag `use-limit`. A request is refused if its query is not URL-encoded, or has
+  more than 10,000 parameters.
+
   ## Types
 
   | type | a request sends | example |

@@ -39,6 +39,7 @@ routes:
       data: (required) The value, of up to 2 MiB. Numbers keep all their digits.
       options: 'With `{"cas": N}`, the write succeeds only if the current version is N. 0 means that
         the secret has no version yet.'
+      cas: (compat) As `options.cas`, except that 0 is ignored.
     data:
       +: kv_version
     errors:
@@ -53,6 +54,7 @@ routes:
       data: (required) A JSON merge patch. Objects are merged, `null` removes a field, and any other
         value replaces it.
       options: 'With `{"cas": N}`, the patch succeeds only if the current version is N.'
+      cas: (compat) As `options.cas`, except that 0 is ignored.
     data:
       +: kv_version
     errors:

@@ -436,7 +436,7 @@ func TestOfferNamesItsRisks(t *testing.T) {
 		rule("red/v2/metadata/*", "read"):               "",
 		rule("{{identity.entity.name}}/*", "read"):      "a template chooses",
 		rule("auth/apps/role/+/token-ttl", "update"):    "can amount to root",
-		rule("identity/entity/merge", "update"):         "can amount to root",
+		rule("identity/entity/merge", "update", "sudo"): "can amount to root",
 		rule("sys/remount", "update", "sudo"):           "can amount to root",
 		rule("sys/plugins/catalog/*", "update", "sudo"): "can amount to root",
 		rule("sys/grove/join-token", "update", "sudo"):  "can amount to root",

@@ -36,7 +36,7 @@ func Request(rq *request.Context) *engine.Request {
 			Client: engine.Client{
 				Address: rq.Input.HTTP.RemoteAddr, Header: rq.Input.HTTP.Header.Get,
 				Sent: rq.Input.Data, WaitForCPU: h.waitForCPU, Schedule: rq.Pacer().AwaitCPU,
-				Reserve: rq.Memory().Await,
+				Reserve: rq.Memory().Await, RestrictsValues: h.restrictsValues,
 			},
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
@@ -108,6 +108,11 @@ func (c callbacks) CheckDeadline(set, deadline token.Instant) error {
 // waitForCPU waits for a slot for CPU-intensive work.
 func (c callbacks) waitForCPU(ctx context.Context) (release func(), err error) {
 	return c.rq.Pacer().AwaitCPU(ctx, engine.ShortWork)
+}
+
+func (c callbacks) restrictsValues(field string) bool {
+	rules := c.rq.Auth.DecidedBy
+	return rules != nil && rules.RestrictsValues(c.rq.Path, field)
 }
 
 func (c callbacks) plugins() (t catalog.Table) {

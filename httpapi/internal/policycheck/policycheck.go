@@ -84,16 +84,20 @@ func Grants(rq *request.Context, rec *token.Record, name, path string) bool {
 // Ask evaluates the policies of rec for the named capability. The server of an external resource may ignore
 // case, so the rules must also allow its path if case is ignored.
 func Ask(rq *request.Context, rec *token.Record, name, path string) Answer {
-	capability, external, anyCase := capabilities[name], strings.HasPrefix(path, acl.ExternalPrefix), 0
-	if !external {
-		path, anyCase = mountview.PolicyPath(rq, path)
+	capability, external := capabilities[name], strings.HasPrefix(path, acl.ExternalPrefix)
+	a := Answer{path: path}
+	if external {
+		a.rules = rq.Scope().ExternalACL(rec, 0)
+	} else {
+		var anyCase int
+		a.path, anyCase = mountview.PolicyPath(rq, path)
+		a.rules = rq.Scope().TokenACL(rec, anyCase)
 	}
-	a := Answer{rules: rq.Scope().TokenACL(rec, anyCase), path: path}
-	if a.Granted = a.rules.Grants(capability, path); !a.Granted || !external {
+	if a.Granted = a.rules.Grants(capability, a.path); !a.Granted || !external {
 		return a
 	}
 	if folded := strings.Map(foldCase, path); folded != path || a.rules.HasUpperCase() {
-		rules := rq.Scope().TokenACL(rec, 1)
+		rules := rq.Scope().ExternalACL(rec, 1)
 		a.Granted = rules.Grants(capability, folded) && rules.Grants(capability, strings.ToLower(path))
 	}
 	return a

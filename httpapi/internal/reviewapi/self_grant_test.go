@@ -41,7 +41,7 @@ func TestEveryAdministrativeWriteCanGrantItself(t *testing.T) {
 		rule("auth/userpass/users/+/password", "update"):                                                             true,
 		rule("auth/userpass/users/amy/password", "update"):                                                           true,
 		rule("auth/approle/role/web/secret-id", "update"):                                                            true,
-		rule("identity/entity/merge", "update"):                                                                      true,
+		rule("identity/entity/merge", "update", "sudo"):                                                              true,
 		rule("identity/group/name/barred", "delete"):                                                                 true,
 		rule("sys/remount", "update", "sudo"):                                                                        true,
 		rule("sys/mounts/kv/tune", "update"):                                                                         true,

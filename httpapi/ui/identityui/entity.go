@@ -87,7 +87,7 @@ func renderEntity(c *page.Context, o *object, refusal error) (err error) {
 	p := &entityPage{object: o, Form: c.Request.PostForm, Err: refusal}
 	path := entities.path(o.ID).String()
 	can := c.CanEach(page.Need(path, "update"), page.Need(path, "delete"), page.Need(entities.aliasPath(), "update"),
-		page.Need(mergePath, "update"), page.Need(offboardPath(o.ID).String(), "update", "sudo"), needTokens)
+		page.Need(mergePath, "update", "sudo"), page.Need(offboardPath(o.ID).String(), "update", "sudo"), needTokens)
 	p.Can.Edit, p.Can.Delete, p.Can.Alias, p.Can.Merge, p.Can.Offboard, p.Can.Search = can[0], can[1], can[2], can[3],
 		can[4], can[5]
 	if p.Can.Alias {

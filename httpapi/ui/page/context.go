@@ -41,6 +41,9 @@ func (c *Context) serve(route Route, handle Handler) error {
 	if err := c.readNode(); err != nil {
 		return err
 	}
+	if field.CheckQuery(c.Request.URL.RawQuery) != nil {
+		return Errorf(http.StatusBadRequest, "The query of the address is malformed or too long. Nothing was done.")
+	}
 	signedIn := c.Session.Token != ""
 	switch {
 	case !route.runsOn(c.Node, signedIn):

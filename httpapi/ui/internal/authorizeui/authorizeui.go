@@ -109,11 +109,7 @@ func submit(c *page.Context, r *request, approval url.Values) error {
 func withRequest(step func(*page.Context, *request) error) page.Handler {
 	return func(c *page.Context) error {
 		c.Namespace = ""
-		query, err := url.ParseQuery(c.Request.URL.RawQuery)
-		if err != nil {
-			return renderInvalid(c, "the query of the address is malformed")
-		}
-		r, err := newRequest(c, query)
+		r, err := newRequest(c, c.Request.URL.Query())
 		if err != nil {
 			return renderInvalid(c, err.Error())
 		}
