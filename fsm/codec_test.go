@@ -108,6 +108,7 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&site.RotateSealKey{NextEscrow: keyring.Escrow{PublicKey: []byte{9}}}, "\x06\xa3\x01\x41\x09"},
 		{&members.AnnounceMember{Member: members.Member{Sealed: true}}, "\x06\xf5"},
 		{&members.AnnounceMember{Member: members.Member{Zone: "z", CleanedUp: true, WantedVoters: 5}}, "\x07\x61z\x08\xf5\x09\x05"},
+		{&holder.LockOwn{Filter: "f", Below: "a"}, "\x07\x61f\x08\x61a"},
 		{&holder.RevokeOwn{Unadopted: "f"}, "\x04\x61f"},
 		{&holder.RevokeOwn{UsedUp: []token.Accessor{"a"}}, "\x05\x81\x61a"},
 		{&adoption.UpdateAdopted{Survivors: adoption.Survivors{Suspects: 7, Holders: []string{"e"}}}, "\x0b\xa2\x01\x07\x02\x81\x61e"},

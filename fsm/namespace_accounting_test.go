@@ -10,7 +10,6 @@ import (
 
 // uncountedAreas lists the scoped areas with memory that counts for no namespace, each with the reason.
 var uncountedAreas = map[string]string{
-	"*core.revokedPaths":    "a revocation is never refused, and a full table merges the entries of the largest team",
 	"*failedlogin.Lockouts": "strangers cause failed logins, and a full table evicts those of the largest team",
 	"*core.receiptTable":    "receipts last for seconds, so the rate bounds them",
 	"*core.LockTable":       "only the root namespace has locks by filter",

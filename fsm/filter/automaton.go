@@ -12,6 +12,9 @@ import (
 // maxBuildSteps bounds the work of building one automaton, and with it the size of its table.
 const maxBuildSteps = 1 << 18
 
+// maxCheapBuildSteps is the same bound for ParseCheap.
+const maxCheapBuildSteps = maxBuildSteps / 8
+
 var errTooManyStates = errors.New("the regular expression is too complex: use fewer counted repetitions, " +
 	"or begin it with ^")
 
@@ -67,8 +70,8 @@ func (a *automaton) classOf(r rune) uint32 {
 // automatonBuilder performs the subset construction.
 type automatonBuilder struct {
 	automaton
-	program *syntax.Prog
-	steps   int
+	program         *syntax.Prog
+	steps, maxSteps int
 	// contextual is set if an assertion looks at the neighbouring characters, as \b does.
 	contextual bool
 	examples   []rune     // one character of each class
@@ -85,20 +88,21 @@ type subset struct {
 	previous     rune // the result of context for that character, -1 at the start of the text
 }
 
-// newAutomaton fails with errTooManyStates if it exceeds maxBuildSteps.
-func newAutomaton(tree *syntax.Regexp) (*automaton, error) {
+// newAutomaton fails with errTooManyStates if it exceeds maxSteps.
+func newAutomaton(tree *syntax.Regexp, maxSteps int) (*automaton, error) {
 	program, err := syntax.Compile(tree.Simplify())
 	if err != nil {
 		return nil, err
 	}
 	b := automatonBuilder{program: program, offsets: map[string]uint32{}, visited: make([]int, len(program.Inst))}
+	b.maxSteps = maxSteps
 	b.findClasses()
 	b.next = make([]uint32, b.width)
 	b.offsetOf(subset{previous: -1})
-	for i := 0; i < len(b.states) && b.steps <= maxBuildSteps; i++ {
+	for i := 0; i < len(b.states) && b.steps <= b.maxSteps; i++ {
 		b.addRow(b.states[i])
 	}
-	if b.steps > maxBuildSteps {
+	if b.steps > b.maxSteps {
 		return nil, errTooManyStates
 	}
 	b.rejectEarly()
@@ -129,7 +133,7 @@ func (b *automatonBuilder) findClasses() {
 	b.findIntervals(sets)
 	bySignature, bySet := map[string]uint32{}, make([][]uint32, len(sets))
 	for _, r := range b.starts {
-		if b.steps += len(sets); b.steps > maxBuildSteps {
+		if b.steps += len(sets); b.steps > b.maxSteps {
 			return
 		}
 		var members []uint32
@@ -223,7 +227,7 @@ func (b *automatonBuilder) addRow(s subset) {
 		consumers, matched := b.closure(s, context)
 		continued := make([][]uint32, len(b.examples))
 		for _, pc := range consumers {
-			if b.steps += len(b.consumed[pc]); b.steps > maxBuildSteps {
+			if b.steps += len(b.consumed[pc]); b.steps > b.maxSteps {
 				return
 			}
 			for _, class := range b.consumed[pc] {

@@ -40,6 +40,16 @@ func (c *Condition) Searches() bool {
 		c.Operator == Contains && c.Value != "" && c.Field != Accessor && c.Field != Ancestor
 }
 
+// PatternBytes returns the memory of the condition's automata.
+func (c *Condition) PatternBytes() (n int) {
+	for _, a := range [...]*automaton{c.exact, c.folded} {
+		if a != nil {
+			n += 4 * (len(a.starts) + len(a.classes) + len(a.ascii) + len(a.next))
+		}
+	}
+	return n
+}
+
 // LimitsLists reports whether the condition has the result Undecided for a list whose ElementSizes
 // exceed ReadLimit.
 func (c *Condition) LimitsLists() bool { return c.Operator == Matches && c.limit == ReadLimit }

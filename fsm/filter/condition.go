@@ -56,7 +56,7 @@ func (c *Condition) ReadsRealEnd() bool { return c.Field == Expires && c.dialect
 
 // compile validates the value and reduces the condition to the forms that evaluation knows. It
 // reports whether the result must be negated.
-func (c *Condition) compile(fieldType string) (negated bool, err error) {
+func (c *Condition) compile(fieldType string, maxBuildSteps int) (negated bool, err error) {
 	if c.dialect != Original {
 		c.prepareNames()
 	}
@@ -70,7 +70,7 @@ func (c *Condition) compile(fieldType string) (negated bool, err error) {
 	case c.Field == Budget:
 		return false, c.compileBudget()
 	case c.Operator == Matches:
-		return false, c.compilePattern()
+		return false, c.compilePattern(maxBuildSteps)
 	case fieldType == "list" && c.Operator == IsEmpty:
 		c.Operator = Contains // every element contains ""
 		return true, nil

@@ -35,6 +35,7 @@ type parser struct {
 	offset           int
 	placeholders     map[string]placeholder
 	groups, patterns int
+	buildSteps       int  // the most for one pattern
 	forList          bool // the fields of budgets and usage are allowed
 }
 
@@ -48,13 +49,19 @@ type placeholder struct {
 func Parse(text string) (*Filter, error) { return Current.Parse(text) }
 
 // Parse parses a filter of this dialect.
-func (d Dialect) Parse(text string) (*Filter, error) { return d.parse(text, false) }
+func (d Dialect) Parse(text string) (*Filter, error) { return d.parse(text, false, maxBuildSteps) }
+
+// ParseCheap is Parse with a lower bound on the work for patterns. It is for a holder's filter, which Apply parses.
+func ParseCheap(text string) (*Filter, error) { return Current.parse(text, false, maxCheapBuildSteps) }
 
 // ParseForList is Parse for a filter that only shows tokens, and may therefore read budgets and usage.
-func (d Dialect) ParseForList(text string) (*Filter, error) { return d.parse(text, true) }
+func (d Dialect) ParseForList(text string) (*Filter, error) {
+	return d.parse(text, true, maxBuildSteps)
+}
 
-func (d Dialect) parse(text string, forList bool) (*Filter, error) {
+func (d Dialect) parse(text string, forList bool, buildSteps int) (*Filter, error) {
 	p := parser{filter: &Filter{text: text, dialect: d}, placeholders: map[string]placeholder{}, forList: forList}
+	p.buildSteps = buildSteps
 	var err error
 	switch {
 	case d > Current:
@@ -261,7 +268,7 @@ func (p *parser) compileMatch(m *grammar.MatchExpression) (*expression, error) {
 	if err := p.addCondition(c); err != nil {
 		return nil, err
 	}
-	negated, err := c.compile(info.Type)
+	negated, err := c.compile(info.Type, p.buildSteps)
 	if err != nil {
 		return nil, fmt.Errorf("value %.60q of the field %s: %w", c.Value, info.Name, err)
 	}

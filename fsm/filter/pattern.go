@@ -21,7 +21,7 @@ const (
 )
 
 // compilePattern compiles the value of a condition with the operator Matches.
-func (c *Condition) compilePattern() (err error) {
+func (c *Condition) compilePattern(maxSteps int) (err error) {
 	if c.dialect == Original {
 		return c.compileOriginalPattern()
 	}
@@ -33,11 +33,11 @@ func (c *Condition) compilePattern() (err error) {
 	case c.Field == Policies:
 		flags |= syntax.FoldCase
 	case c.Field == Path || c.namesLogin:
-		if c.folded, err = compileAutomaton(c.Value, flags|syntax.FoldCase); err != nil {
+		if c.folded, err = compileAutomaton(c.Value, flags|syntax.FoldCase, maxSteps); err != nil {
 			return err
 		}
 	}
-	c.exact, err = compileAutomaton(c.Value, flags)
+	c.exact, err = compileAutomaton(c.Value, flags, maxSteps)
 	return err
 }
 
@@ -48,13 +48,13 @@ func (c *Condition) compileOriginalPattern() error {
 		return err
 	}
 	c.patternSize = parsed.size
-	if c.exact, err = newAutomaton(parsed.tree); err != nil {
+	if c.exact, err = newAutomaton(parsed.tree, maxBuildSteps); err != nil {
 		c.fallback, err = regexp.Compile(parsed.text)
 	}
 	return err
 }
 
-func compileAutomaton(pattern string, flags syntax.Flags) (*automaton, error) {
+func compileAutomaton(pattern string, flags syntax.Flags, maxSteps int) (*automaton, error) {
 	if err := checkPatternText(pattern, flags); err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func compileAutomaton(pattern string, flags syntax.Flags) (*automaton, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newAutomaton(parsed.tree)
+	return newAutomaton(parsed.tree, maxSteps)
 }
 
 // parsedPattern is a regular expression with the classes and letter cases of Unicode 15.

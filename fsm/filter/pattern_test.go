@@ -12,7 +12,7 @@ import (
 // compareWithRegexp fails if the automaton of a pattern disagrees with package regexp.
 func compareWithRegexp(t *testing.T, pattern string, texts ...string) {
 	t.Helper()
-	a, err := compileAutomaton(pattern, syntax.Perl)
+	a, err := compileAutomaton(pattern, syntax.Perl, maxBuildSteps)
 	if err != nil {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -190,8 +191,9 @@ func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor,
 	})
 	first, ok := ring.Key(ring.FirstCredentialTerm)
 	keysReplaced := ok && first.Installed >= at
-	ofRoot := m.RevokedPaths.filters.since("", revokedpath.Version{})
-	filterRevoked := len(ofRoot) > 0 && ofRoot[len(ofRoot)-1].At >= at
+	lists := slices.Collect(m.Tokens.holderFilters(login, m.Tokens.Forest.FindAccessor(parent)))
+	lists = append(lists, ordered.At(m.RevokedPaths.filters.byTeam, ""))
+	filterRevoked := slices.ContainsFunc(lists, func(l []*RevokedFilter) bool { return len(l) > 0 && l[len(l)-1].At >= at })
 	if keysReplaced || filterRevoked || len(locks) > 0 {
 		return true
 	}

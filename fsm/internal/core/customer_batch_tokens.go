@@ -98,8 +98,9 @@ func (b *BatchToken) namesCustomer() bool {
 	return b.Login.Account.Apply(nil)[budget.CustomerKey] != ""
 }
 
-// OnlyJoins returns a table with the joins of p.
+// OnlyJoins returns a table with the joins of p, and with the filters of holders, whose locks a merge keeps.
 func (p *revokedPaths) OnlyJoins() (joins revokedPaths) {
+	joins.filters.byHolder, joins.filters.byAge = p.filters.byHolder, p.filters.byAge
 	for _, e := range p.All() {
 		if isJoin(e) {
 			joins.Add(e)

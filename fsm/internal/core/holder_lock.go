@@ -225,14 +225,19 @@ func (ts *Tokens) HolderLocksOf(a token.Accessor, now token.Instant) []AttachedL
 	return ts.attached(ts.holderLocksOf(ts.Forest.FindAccessor(a), now))
 }
 
-// OwnLocks returns the locks in force that belong to a holder.
+// OwnLocks returns the locks in force that belong to a holder. Those on batch tokens have no accessor.
 func (ts *Tokens) OwnLocks(own OwnTrees, now token.Instant) []AttachedLock {
 	now = ts.Meta.Now(now)
-	locks := ts.HolderLocks.Of(ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity))
-	alive := ts.Forest.NewLiveness(now, maxOwnSteps)
-	return ts.attached(slices.DeleteFunc(locks, func(l *HolderLock) bool {
+	o, alive := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity), ts.Forest.NewLiveness(now, maxOwnSteps)
+	locks := ts.attached(slices.DeleteFunc(ts.HolderLocks.Of(o), func(l *HolderLock) bool {
 		return l.Expired(now) || !alive.Holds(l.Ref)
 	}))
+	for _, r := range ts.ownFilters(o, func(r *RevokedFilter) bool { return r.isLock() && !r.isOutlived(now) }) {
+		l := r.Own.Lock
+		name := strings.TrimPrefix(l.Name, HolderLockPrefix)
+		locks = append(locks, AttachedLock{HolderLock: HolderLock{Name: name, Reason: l.Reason, Created: l.Created, Until: l.Until}})
+	}
+	return locks
 }
 
 // Of returns the locks of a holder and of its entity.

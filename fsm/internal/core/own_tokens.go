@@ -8,8 +8,8 @@ import (
 // OwnTreeVersion is the cluster version from which holders revoke and lock their own tokens.
 const OwnTreeVersion = 6
 
-// The bounds of a holder's requests. Apply evaluates no filter for a holder: the proposer selects
-// the tokens, and Apply verifies that each is the holder's.
+// The bounds of a holder's requests. Apply matches no stored token with a holder's filter: the proposer
+// selects the tokens, and Apply verifies that each is the holder's.
 const (
 	// MaxOwnTokens is the number of tokens that a holder's request reads, or that its lock covers.
 	MaxOwnTokens = 10_000

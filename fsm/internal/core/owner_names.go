@@ -44,6 +44,9 @@ type selectedName struct {
 	Key      string   `cbor:"1,keyasint,omitempty"` // "" for any group
 	IsGroup  bool     `cbor:"2,keyasint,omitempty"`
 	Entities []string `cbor:"3,keyasint,omitempty"` // sorted IDs, with those from before a merge
+	// Pinnable has the sorted keys of the external groups that Key stood for, and Mounts has their login methods.
+	Pinnable []string `cbor:"4,keyasint,omitempty"`
+	Mounts   []string `cbor:"5,keyasint,omitempty"`
 }
 
 func findName(names []selectedName, key string, isGroup bool) *selectedName {
@@ -55,14 +58,17 @@ func findName(names []selectedName, key string, isGroup bool) *selectedName {
 	return nil
 }
 
-// selectNames resolves the owners and groups that the filters name.
-func (m *Machine) selectNames(filters []*filter.Filter) (names []selectedName) {
+// selectNames resolves the owners and groups that the filters name. skip may be nil.
+func (m *Machine) selectNames(filters []*filter.Filter, skip func(*filter.Condition) bool) (names []selectedName) {
 	for _, f := range filters {
 		for _, c := range ownerConditions(f, nil) {
+			if skip != nil && skip(c) {
+				continue
+			}
 			isGroup := c.Field == filter.Group
 			for _, key := range m.keysOfOwner(f, c) {
 				if findName(names, key, isGroup) == nil {
-					names = append(names, selectedName{key, isGroup, m.entitiesOf(key, isGroup)})
+					names = append(names, m.selectName(key, isGroup))
 				}
 			}
 		}
@@ -70,9 +76,9 @@ func (m *Machine) selectNames(filters []*filter.Filter) (names []selectedName) {
 	return names
 }
 
-// entitiesOf returns selectedName.Entities.
-func (m *Machine) entitiesOf(key string, isGroup bool) (ids []string) {
+func (m *Machine) selectName(key string, isGroup bool) selectedName {
 	store := m.Entities.Store
+	var ids, pinnable, mounts []string
 	var groups []*identity.Group
 	switch {
 	case !isGroup:
@@ -90,6 +96,9 @@ func (m *Machine) entitiesOf(key string, isGroup bool) (ids []string) {
 			continue
 		}
 		seen[groups[i].ID] = true
+		if alias := groups[i].Alias; alias != nil {
+			pinnable, mounts = append(pinnable, alias.Key.String()), append(mounts, alias.Mount)
+		}
 		for _, id := range store.Subgroups(groups[i]) {
 			groups = append(groups, store.Group(id))
 		}
@@ -98,32 +107,34 @@ func (m *Machine) entitiesOf(key string, isGroup bool) (ids []string) {
 			ids = append(append(ids, id.String()), e.Merged.Strings()...)
 		}
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	sorted := func(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+	return selectedName{key, isGroup, sorted(ids), sorted(pinnable), sorted(mounts)}
 }
 
-// formerOwners decides the conditions on owners and groups as they were decided when the names were
-// resolved. The present state decides only about the groups that a token carries itself.
-type formerOwners struct {
-	names   []selectedName
-	present filter.Owners
-}
+// formerOwners decides the conditions on owners and groups as they were decided when the names were resolved.
+type formerOwners []selectedName
 
-func (o formerOwners) lists(entity, key string, isGroup bool) bool {
-	name := findName(o.names, key, isGroup)
-	if name == nil {
-		return false
-	}
-	_, found := slices.BinarySearch(name.Entities, entity)
+func hasSorted(list []string, s string) bool {
+	_, found := slices.BinarySearch(list, s)
 	return found
 }
 
-func (o formerOwners) IsOwner(entity, owner string) bool { return o.lists(entity, owner, false) }
+func (o *formerOwners) IsOwner(entity, owner string) bool {
+	name := findName(*o, owner, false)
+	return name != nil && hasSorted(name.Entities, entity)
+}
 
-func (o formerOwners) InGroup(entity string, pin token.Pin, group string) bool {
-	wasMember := o.lists(entity, group, true)
-	if pin.Limits != "" {
-		return wasMember && o.present.InGroup(entity, pin, group)
+func (o *formerOwners) InGroup(entity string, pin token.Pin, group string) bool {
+	name := findName(*o, group, true)
+	if name == nil {
+		return false
 	}
-	return wasMember || o.present.InGroup("", pin, group)
+	wasMember, isPinned := hasSorted(name.Entities, entity), false
+	for key := range pin.Groups.All {
+		isPinned = isPinned || hasSorted(name.Pinnable, key)
+	}
+	if pin.Limits != "" {
+		return wasMember && (isPinned || !hasSorted(name.Mounts, pin.Limits))
+	}
+	return wasMember || isPinned
 }

@@ -33,13 +33,37 @@ type RevokedFilter struct {
 	Filter  string              `cbor:"4,keyasint,omitempty"` // "" selects all tokens
 	Dialect filter.Dialect      `cbor:"5,keyasint,omitempty"`
 
-	// Locks and Owners hold what the filter has read besides the token. Without them, the removal of
-	// a lock or of a group's member would revive a token.
+	// Locks, Owners and Eras hold what the filter has read besides the token. Without them, the removal of
+	// a lock or of a group's member, or a correction of the clocks, would revive a token.
 	Locks  []Lock         `cbor:"6,keyasint,omitempty"`
 	Owners []selectedName `cbor:"7,keyasint,omitempty"`
+	Eras   []token.Era    `cbor:"8,keyasint,omitempty"`
 
-	bounded *filter.Filter   `cbor:"-"`
-	locks   []*filter.Filter `cbor:"-"`
+	// Holder, unless it is zero, limits the entry to the batch tokens of one holder. The memory of such an
+	// entry counts for the namespace Home.
+	Holder batchHolder  `cbor:"9,keyasint,omitzero"`
+	Home   namespace.ID `cbor:"10,keyasint,omitempty"`
+	Own    OwnFilter    `cbor:"11,keyasint,omitzero"`
+	// Lost are the named ancestors that the tokens have lost through a RevokeOrphan. They still count.
+	Lost []token.Accessor `cbor:"12,keyasint,omitempty"`
+
+	bounded  *filter.Filter   `cbor:"-"`
+	locks    []*filter.Filter `cbor:"-"`
+	calendar token.Calendar   `cbor:"-"`
+}
+
+// newRevokedFilter returns an entry for the present moment, without its locks and owners.
+func (m *Machine) newRevokedFilter(f *filter.Filter) *RevokedFilter {
+	r := &RevokedFilter{Version: m.StateVersion(), At: m.Meta.At, Filter: f.String(), Dialect: f.Dialect(), bounded: f.Bounded()}
+	if f.Uses(filter.Created) || f.Uses(filter.Expires) || f.Uses(filter.LastUsed) {
+		r.Eras, r.calendar = m.Calendar().Eras(), m.Calendar()
+	}
+	return r
+}
+
+// forAllTokens returns an entry that ends every token that r could concern.
+func (r *RevokedFilter) forAllTokens() *RevokedFilter {
+	return &RevokedFilter{Team: r.Team, Version: r.Version, At: r.At, Holder: r.Holder, Home: r.Home}
 }
 
 // parse derives the filters that a check evaluates.
@@ -58,24 +82,30 @@ func (r *RevokedFilter) parse() error {
 		}
 		r.locks = append(r.locks, f)
 	}
-	return nil
+	if len(r.Eras) > 0 {
+		r.calendar, err = token.CalendarOf(r.Eras)
+	}
+	return err
 }
 
-// The estimated memory of a RevokedFilter without its lists, and of one parsed condition.
-const revokedFilterBytes, conditionBytes = 320, 320
+// The estimated memory of a RevokedFilter without its lists, of one parsed condition, and of an era.
+const revokedFilterBytes, conditionBytes, eraBytes = 640, 320, 16
 
 func (r *RevokedFilter) footprint() int {
-	n := revokedFilterBytes + footprint.Texts(r.Filter) + len(r.bounded.Conditions())*conditionBytes
-	for _, name := range r.Owners {
-		n += footprint.Texts(name.Key) + footprint.Lists(name.Entities)
+	n := revokedFilterBytes + footprint.Texts(r.Filter, r.Own.Lock.Name, r.Own.Lock.Reason)
+	for _, c := range r.bounded.Conditions() {
+		n += conditionBytes + c.PatternBytes()
 	}
-	return n + len(r.Locks)*lockBytes
+	for _, name := range r.Owners {
+		n += footprint.Texts(name.Key) + footprint.Lists(name.Entities, name.Pinnable, name.Mounts)
+	}
+	return n + len(r.Locks)*lockBytes + len(r.Eras)*eraBytes
 }
 
 // cost counts the conditions, and adds to them for searches in texts and for memory.
 func (r *RevokedFilter) cost() int {
 	const perSearch, bytesPerUnit = 16, 2048
-	n := r.footprint() / bytesPerUnit
+	n := 1 + r.footprint()/bytesPerUnit
 	for _, f := range append([]*filter.Filter{r.bounded}, r.locks...) {
 		for _, c := range f.Conditions() {
 			n++
@@ -87,20 +117,33 @@ func (r *RevokedFilter) cost() int {
 	return n
 }
 
-// matches reports whether a token matched at the moment of the revocation. It modifies t.
-func (r *RevokedFilter) matches(t *detachedToken) bool {
-	t.now, t.LastUsed = r.At, r.At
-	if len(r.Owners) > 0 {
-		t.Owners = formerOwners{r.Owners, t.Owners}
+// matches reports whether a token matched at the moment of the revocation. It changes a copy of the
+// token in scratch, which spares an allocation for each entry.
+//
+// A later change must never end a match. The entry therefore supplies all that can change, and the
+// deadlines and the number of the token's ancestors do not count. Only the ancestors themselves come from the
+// present state; see Tokens.RevokeOrphan and Tokens.AttachTree.
+func (r *RevokedFilter) matches(t *detachedToken, scratch *filter.Token) bool {
+	*scratch = t.Token
+	scratch.LastUsed, scratch.Calendar, scratch.Owners = r.At, r.calendar, (*formerOwners)(&r.Owners)
+	if len(r.Lost) > 0 || len(r.Own.Foreign) > 0 {
+		scratch.HasAncestor = func(a token.Accessor) bool { return !slices.Contains(r.Own.Foreign, a) && r.isBelow(t, a) }
 	}
-	t.Locked = slices.ContainsFunc(r.locks, t.matchesByOwnDeadline)
-	return t.matchesByOwnDeadline(r.bounded)
+	if r.Own.Below != "" && !r.isBelow(t, r.Own.Below) {
+		return false
+	}
+	if r.Own.ByHolder {
+		scratch.Unknown = isUnknownToHolders
+	}
+	scratch.Locked = slices.ContainsFunc(r.locks, func(f *filter.Filter) bool { return f.Match(scratch, r.At) })
+	return r.bounded.Match(scratch, r.At)
 }
 
-// matchesByOwnDeadline is Matches without the deadlines of the ancestors, which a renewal changes.
-func (t *detachedToken) matchesByOwnDeadline(f *filter.Filter) bool {
-	t.TooDeep = t.parent != nil && f.Uses(filter.Ancestor) && t.parent.Depth(filter.DepthLimit) == filter.DepthLimit
-	return f.Match(&t.Token, t.now)
+func (r *RevokedFilter) isBelow(t *detachedToken, a token.Accessor) bool {
+	if t.parent == nil {
+		return false
+	}
+	return t.Ancestors[0] == a || slices.Contains(r.Lost, a) || t.HasAncestor(a)
 }
 
 // MayMatchBatchTokens is false for a filter that only service tokens can match, such as one that names
@@ -114,28 +157,27 @@ func MayMatchBatchTokens(f *filter.Filter, calendar token.Calendar, now token.In
 	return f.Dialect() == filter.Original || f.Bounded().Match(anyBatchToken, now)
 }
 
-// revokedFilters holds the lists of the teams by RevokedFilter.Team, each in the order of its versions.
-// The lists are apart, so that a team cannot displace the entries of others. A copy is immutable.
+// revokedFilters holds lists of entries, each in the order of its versions. The lists are apart, so that
+// a team or a holder cannot displace the entries of others. A copy is immutable.
 type revokedFilters struct {
-	byTeam ordered.Tree[[]*RevokedFilter]
+	byTeam   ordered.Tree[[]*RevokedFilter] // by RevokedFilter.Team
+	byHolder ordered.Tree[[]*RevokedFilter] // by batchHolder.key
+	byAge    ordered.Tree[batchHolder]      // by the ageKey of the last entry of each list in byHolder
 }
 
 // RevokeBatchMatches ends the batch tokens that have been issued and match f.
 func (m *Machine) RevokeBatchMatches(f *filter.Filter) {
-	now := m.Meta.At
-	if !m.Meta.Supports(BatchFilterVersion) || !MayMatchBatchTokens(f, m.Calendar(), now) {
+	if !m.Meta.Supports(BatchFilterVersion) || !MayMatchBatchTokens(f, m.Calendar(), m.Meta.At) {
 		return
 	}
-	r := &RevokedFilter{
-		Team: m.Namespaces.Table.TeamOf(m.Namespaces.Acting()), Version: m.StateVersion(), At: now,
-		Filter: f.String(), Dialect: f.Dialect(), bounded: f.Bounded(),
-	}
+	r := m.newRevokedFilter(f)
+	r.Team = m.Namespaces.Table.TeamOf(m.Namespaces.Acting())
 	if f.Uses(filter.Locked) {
 		for _, l := range m.Tokens.FilterLocks {
 			r.Locks, r.locks = append(r.Locks, l.Lock), append(r.locks, l.Selector.Filter)
 		}
 	}
-	r.Owners = m.selectNames(append([]*filter.Filter{f}, r.locks...))
+	r.Owners = m.selectNames(append([]*filter.Filter{f}, r.locks...), nil)
 	m.RevokedPaths.filters.add(r)
 }
 
@@ -149,40 +191,78 @@ func (m *Machine) JustRevokedFilter(text string) *RevokedFilter {
 	return nil
 }
 
-// KeepRevokedFilter adds an entry of a later state.
-func (m *Machine) KeepRevokedFilter(r *RevokedFilter) { m.RevokedPaths.filters.add(r) }
+// KeepRevokedFilter adds an entry of another state, unless the token of its holder is unknown here.
+func (m *Machine) KeepRevokedFilter(r *RevokedFilter) {
+	if r.Holder.Token.IsZero() || m.Tokens.Forest.Find(r.Holder.Token) != 0 {
+		m.RevokedPaths.filters.add(r)
+	}
+}
 
-// add appends r, and drops the entries that r covers or that are older than every batch token. If the
-// list then costs too much, one entry for all tokens replaces its oldest ones. That revives no token,
-// and ends only further tokens that are older than all other entries.
+// listOf returns the list to which r belongs, and the bound of its cost.
+func (t *revokedFilters) listOf(r *RevokedFilter) (list []*RevokedFilter, maxCost int) {
+	switch {
+	case r.Holder != batchHolder{}:
+		return t.of(r.Holder), MaxHolderFilterCost
+	case r.Team != "":
+		return ordered.At(t.byTeam, string(r.Team)), maxTeamFilterCost
+	}
+	return ordered.At(t.byTeam, ""), MaxRevokedFilterCost
+}
+
+// put stores a list that is not empty.
+func (t *revokedFilters) put(list []*RevokedFilter) {
+	last, bytes := list[len(list)-1], 0
+	for _, r := range list {
+		bytes += r.footprint()
+	}
+	if last.Holder == (batchHolder{}) {
+		t.byTeam = ordered.Put(t.byTeam, string(last.Team), list, bytes)
+		return
+	}
+	t.drop(last.Holder)
+	t.byHolder = ordered.Put(t.byHolder, last.Holder.key(), list, bytes)
+	t.byAge = ordered.Put(t.byAge, last.ageKey(), last.Holder, 0)
+}
+
+// isOutlived reports whether the entry is older than every batch token, or is a lock that has ended.
+func (r *RevokedFilter) isOutlived(now token.Instant) bool {
+	return r.At.Add(revokedpath.Retention) <= now || r.Own.Lock.expired(now)
+}
+
+// repeats reports whether r ends all tokens that the earlier entry old concerns.
+func (r *RevokedFilter) repeats(old *RevokedFilter) bool {
+	if r.isLock() || r.Version.Before(old.Version) {
+		return false
+	}
+	isSame := old.Filter == r.Filter && old.Dialect == r.Dialect && old.Own.Below == r.Own.Below
+	return r.Filter == "" || (isSame && !old.isLock() && r.bounded.Variable() == nil && slices.Equal(old.Eras, r.Eras))
+}
+
+// add inserts r, and drops the entries that r repeats or that are outlived. If the list then costs too
+// much, one entry for all tokens replaces its oldest ones. That revives no token, and ends only further
+// tokens that are older than all other entries.
 func (t *revokedFilters) add(r *RevokedFilter) {
-	isExpired := func(old *RevokedFilter) bool { return old.At.Add(revokedpath.Retention) <= r.At }
-	t.byTeam = ordered.DeleteFunc(t.byTeam, func(list []*RevokedFilter) bool { return isExpired(list[len(list)-1]) })
+	list, maxCost := t.listOf(r)
+	mergeable := 0 // an administrator's latest entry always stays, but that of a holder only if it fits
+	if r.Holder == (batchHolder{}) {
+		t.byTeam = ordered.DeleteFunc(t.byTeam, func(l []*RevokedFilter) bool { return l[len(l)-1].isOutlived(r.At) })
+		mergeable = -1
+	}
+	list = slices.DeleteFunc(slices.Clone(list), func(old *RevokedFilter) bool { return old.isOutlived(r.At) || r.repeats(old) })
+	list = slices.Insert(list, len(list)-len(youngerThan(list, r.Version)), r)
+	mergeable += len(list)
 
-	isConstant := r.bounded.Variable() == nil
-	list := slices.DeleteFunc(slices.Clone(ordered.At(t.byTeam, string(r.Team))), func(old *RevokedFilter) bool {
-		return isExpired(old) || (isConstant && old.Filter == r.Filter && old.Dialect == r.Dialect)
-	})
-	excess := r.cost() - MaxRevokedFilterCost
-	if r.Team != "" {
-		excess = r.cost() - maxTeamFilterCost
+	excess, merged := -maxCost, 0
+	for _, e := range list {
+		excess += e.cost()
 	}
-	bytes := r.footprint()
-	for _, old := range list {
-		excess += old.cost()
-	}
-	merged := 0
-	for ; excess > 0 && merged < len(list); merged++ {
+	for ; excess > 0 && merged < mergeable; merged++ {
 		excess -= list[merged].cost()
 	}
 	if merged > 0 {
-		list = list[merged-1:]
-		list[0] = &RevokedFilter{Team: r.Team, Version: list[0].Version, At: list[0].At}
+		list = slices.Replace(list, 0, merged, list[merged-1].forAllTokens())
 	}
-	for _, old := range list {
-		bytes += old.footprint()
-	}
-	t.byTeam = ordered.Put(t.byTeam, string(r.Team), append(list, r), bytes)
+	t.put(list)
 }
 
 // restore adds the next row of a snapshot.
@@ -190,17 +270,16 @@ func (t *revokedFilters) restore(r RevokedFilter) error {
 	if err := r.parse(); err != nil {
 		return fmt.Errorf("revoked filter %q: %w", r.Filter, err)
 	}
-	list := ordered.At(t.byTeam, string(r.Team))
-	if len(list) > 0 && r.Version.Before(list[len(list)-1].Version) {
+	list, _ := t.listOf(&r)
+	if len(youngerThan(list, r.Version)) > 0 {
 		return fmt.Errorf("revoked filter %q out of order", r.Filter)
 	}
-	others := ordered.Weight(ordered.Delete(t.byTeam, string(r.Team)))
-	t.byTeam = ordered.Put(t.byTeam, string(r.Team), append(list, &r), ordered.Weight(t.byTeam)-others+r.footprint())
+	t.put(append(list, &r))
 	return nil
 }
 
 func (t *revokedFilters) rows() (all []RevokedFilter) {
-	for _, list := range ordered.All(t.byTeam) {
+	for _, list := range slices.Concat(ordered.Values(t.byTeam), ordered.Values(t.byHolder)) {
 		for _, r := range list {
 			all = append(all, *r)
 		}
@@ -208,9 +287,8 @@ func (t *revokedFilters) rows() (all []RevokedFilter) {
 	return all
 }
 
-// since returns the entries of a team that are younger than a version.
-func (t *revokedFilters) since(team namespace.ID, v revokedpath.Version) []*RevokedFilter {
-	list := ordered.At(t.byTeam, string(team))
+// youngerThan returns the entries of a list that are younger than a version.
+func youngerThan(list []*RevokedFilter, v revokedpath.Version) []*RevokedFilter {
 	first := len(list)
 	for first > 0 && v.Before(list[first-1].Version) {
 		first--
@@ -221,22 +299,30 @@ func (t *revokedFilters) since(team namespace.ID, v revokedpath.Version) []*Revo
 // batchMatchedFilter reports whether a revocation by filter has ended a batch token.
 func (m *Machine) batchMatchedFilter(b *BatchToken, now token.Instant) bool {
 	table := &m.RevokedPaths.filters
-	if ordered.Len(table.byTeam) == 0 {
+	if ordered.Len(table.byTeam) == 0 && ordered.Len(table.byHolder) == 0 {
 		return false
 	}
-	ofRoot := table.since("", b.Issued)
+	ofHolders, fits := m.Tokens.holderFiltersOf(b)
+	if !fits {
+		return true
+	}
+	ofRoot := youngerThan(ordered.At(table.byTeam, ""), b.Issued)
 	var ofTeam []*RevokedFilter
 	if team := m.Namespaces.Table.TeamOf(namespace.Of(b.Path)); team != "" {
-		ofTeam = table.since(team, b.Issued)
+		ofTeam = youngerThan(ordered.At(table.byTeam, string(team)), b.Issued)
 	}
-	if len(ofRoot) == 0 && len(ofTeam) == 0 {
+	if len(ofRoot) == 0 && len(ofTeam) == 0 && len(ofHolders) == 0 {
 		return false
 	}
-	t := m.Tokens.Detach(new(m.Tokens.batchRecord(b, token.Hash{})), b.Parent, now)
-	var then detachedToken // one copy for all entries spares an allocation for each
-	matches := func(r *RevokedFilter) bool {
-		then = *t
-		return r.matches(&then)
-	}
-	return slices.ContainsFunc(ofRoot, matches) || slices.ContainsFunc(ofTeam, matches)
+	matches := m.Tokens.batchMatcher(b, now)
+	ends := func(r *RevokedFilter) bool { return !r.isLock() && matches(r) }
+	return slices.ContainsFunc(ofRoot, ends) || slices.ContainsFunc(ofTeam, ends) || slices.ContainsFunc(ofHolders, ends)
+}
+
+// batchMatcher returns RevokedFilter.matches for one token.
+func (ts *Tokens) batchMatcher(b *BatchToken, now token.Instant) func(*RevokedFilter) bool {
+	rec := ts.batchRecord(b, token.Hash{})
+	rec.Login.Issuers = b.Login.Issuers // those of the parent change when another holder rotates its key
+	t, scratch := ts.Detach(&rec, b.Parent, now), new(filter.Token)
+	return func(r *RevokedFilter) bool { return r.matches(t, scratch) }
 }

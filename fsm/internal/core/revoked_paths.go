@@ -39,7 +39,9 @@ func (p *revokedPaths) keep(entries []revokedpath.Entry, m *Machine) {
 func (p *revokedPaths) Check(m *Machine) error { return p.Table.Check(m.StateVersion()) }
 
 func (p *revokedPaths) Memory() []MemoryCount {
-	return CountedAs("revoked_paths", func() int { return p.Footprint() + ordered.Weight(p.filters.byTeam) })
+	return CountedAs("revoked_paths", func() int {
+		return p.Footprint() + ordered.Weight(p.filters.byTeam) + ordered.Weight(p.filters.byHolder)
+	})
 }
 
 func (*revokedPaths) BelongsTo() Side { return Data }
@@ -54,6 +56,7 @@ func (p *revokedPaths) Merge(mg *RestoreMerge) {
 	p.AddLostRange(revokedpath.LostRange{From: from, To: mg.Restored.StateVersion(), At: mg.Restored.Meta.At})
 	if mg.SameCluster {
 		p.keepJoins(mg)
+		p.keepBatchLocks(mg)
 	}
 }
 
@@ -102,7 +105,7 @@ func (p revokedPaths) Compare(c *RestoreComparison) {
 		kept[r.Version] = true
 	}
 	for _, r := range present.filters.rows() {
-		if !kept[r.Version] {
+		if !kept[r.Version] && !r.isLock() {
 			c.Changes.Add("batch_tokens_of_filter", RestoreReturns, r.Filter)
 		}
 	}

@@ -268,7 +268,7 @@ func (ts *Tokens) filterLocksOf(ref forest.Ref, now token.Instant) []Lock {
 
 // plainBatchLocks is BatchLocks without the containments.
 func (ts *Tokens) plainBatchLocks(b *BatchToken, now token.Instant) []Lock {
-	inherited := ts.inheritedHolderLocks(b.Parent, now)
+	inherited := ts.withBatchLocks(ts.inheritedHolderLocks(b.Parent, now), b, now)
 	if len(ts.FilterLocks) == 0 {
 		return inherited
 	}

@@ -63,5 +63,10 @@ func (ts *Tokens) AttachTree(tree []forest.Ref, parent forest.Ref) bool {
 			locks = append(locks, &ts.FilterLocks[i].Selector)
 		}
 	}
-	return ts.Forest.Attach(tree, parent, locks, new(ts.subject(parent, ts.Meta.At)).LockedBy)
+	lost := ts.newestLostByAttaching(tree[0])
+	if !ts.Forest.Attach(tree, parent, locks, new(ts.subject(parent, ts.Meta.At)).LockedBy) {
+		return false
+	}
+	ts.EndBatchTokensBelow(tree[0], lost)
+	return true
 }

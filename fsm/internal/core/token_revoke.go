@@ -94,7 +94,7 @@ func (c *RevokeOrphan) Apply(m *Machine, x *ApplyContext) Result {
 		return r
 	}
 	m.Meta.Events.AddToken(EventTokenRevoked, CauseOrphan, m.Tokens.Forest.Token(ref))
-	m.Tokens.Forest.RevokeOrphan(ref)
+	m.Tokens.RevokeOrphan(ref)
 	return Result{Count: 1}
 }
 

@@ -80,6 +80,7 @@ func Fill(v reflect.Value, n *int) {
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[holder.RevokeOwn](): {"Unadopted", "UsedUp", "Selection"},
+	reflect.TypeFor[holder.LockOwn]():   {"Filter", "Below"},
 	reflect.TypeFor[token.Record]():     {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName", "Constraints"},
 	reflect.TypeFor[core.BatchToken]():  {"Settled", "Inherited", "Limits", "Elevated", "Budget", "Constraints"},
 
@@ -131,6 +132,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Source]():            {"CoversUse", "Logins", "Moves"},
 	reflect.TypeFor[incident.EndCredentials](): {"Locks"},
 	reflect.TypeFor[core.HolderLock]():         {"Origin"},
+	reflect.TypeFor[undo.ReturningToken]():     {"LastFilter"},
 	reflect.TypeFor[undo.FinishUndo]():         {"Incomplete"},
 
 	reflect.TypeFor[core.ResizeBudget](): {"WarnPercent", "KeptPeriods"},

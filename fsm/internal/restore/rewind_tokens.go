@@ -348,7 +348,7 @@ func (rw *Rewind) KeepOrphaning(t core.Target) {
 		rw.EndTrees(LaterRevocation, target, ref)
 		return
 	}
-	rw.CountEnded(func() { ts.Forest.RevokeOrphan(ref) })
+	rw.CountEnded(func() { ts.RevokeOrphan(ref) })
 	rw.Record(LaterRevocation, target)
 }
 

@@ -5,7 +5,8 @@
 //
 // A holder's filter runs on a bounded copy of its trees, and Apply verifies the ownership
 // (core/own_tokens.go). The locks of holders have their own table. A holder therefore cannot cause
-// scans, slow other requests, or exhaust the locks of the administrators.
+// scans, slow other requests, or exhaust the locks of the administrators. For batch
+// tokens, which are not stored, the state keeps the filter itself (core/holder_filters.go).
 package holder
 
 import (

@@ -28,6 +28,9 @@ type LockOwn struct {
 	Name    string           `cbor:"4,keyasint"`
 	Reason  string           `cbor:"5,keyasint,omitempty"`
 	Until   token.Instant    `cbor:"6,keyasint,omitempty"`
+	// Filter and Below select the caller's batch tokens that the lock covers too. Since BatchFilterVersion.
+	Filter string         `cbor:"7,keyasint,omitempty"`
+	Below  token.Accessor `cbor:"8,keyasint,omitempty"`
 }
 
 func (*LockOwn) Kind() core.Kind                      { return KindLockOwn }
@@ -84,6 +87,8 @@ func (c *LockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		ts.AddHolderLockEvent(core.EventTokenLocked, causeHolder, &l)
 	}
 	ts.Forest.HintLock(targets, covered)
+	ts.LiftBatchLocks(o, c.Name)
+	m.StopOwnBatchTokens(o, c.Filter, c.Below, &lock)
 	return core.Result{Count: uint64(len(targets))}
 }
 
@@ -128,8 +133,11 @@ func (c *UnlockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	o := ts.OwnershipOf(x.Caller, c.Entity)
 	if c.Target == "" {
 		locks := slices.DeleteFunc(ts.HolderLocks.Of(o), func(l *core.HolderLock) bool { return l.Name != c.Name })
-		return liftHolderLocks(ts, locks, causeHolder,
-			core.Refuse(core.NotFound, refusal.LockNotFound, fmt.Sprintf("%.128s", c.Name)))
+		ifNone := core.Refuse(core.NotFound, refusal.LockNotFound, fmt.Sprintf("%.128s", c.Name))
+		if c.Name != "" && ts.LiftBatchLocks(o, c.Name) {
+			ifNone = core.Result{}
+		}
+		return liftHolderLocks(ts, locks, causeHolder, ifNone)
 	}
 	var locks []*core.HolderLock
 	for _, r := range x.ResolveOwnTokens(o, c.Target) {
@@ -151,7 +159,8 @@ func liftHolderLocks(ts *core.Tokens, locks []*core.HolderLock, cause string, if
 	return core.Result{Count: uint64(len(locks))}
 }
 
-// DeleteHolderLocks lifts the locks that any holder has attached to a token. It is a command of
+// DeleteHolderLocks lifts the locks that any holder has attached to a token, and those that the
+// token or its entity has put on batch tokens. It is a command of
 // administrators, who cannot lift a lock from a namespace above theirs.
 type DeleteHolderLocks struct {
 	Caller core.Caller    `cbor:"1,keyasint"`
@@ -167,10 +176,14 @@ func (*DeleteHolderLocks) Needs() core.Requirement              { return needsOw
 func (c *DeleteHolderLocks) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	ts := &m.Tokens
 	var locks []*core.HolderLock
+	ifNone := core.Refuse(core.NotFound, refusal.NoHolderLock)
 	if r := x.ResolveToken(m, core.Target{Accessor: c.Target}); r != 0 {
+		if ts.LiftBatchLocks(ts.OwnershipOf(r, true), "") {
+			ifNone = core.Result{}
+		}
 		locks = slices.DeleteFunc(ts.HolderLocks.On(ts.Forest.Token(r).Hash()), func(l *core.HolderLock) bool {
 			return !m.HolderIsWithin(l, m.Namespaces.Acting())
 		})
 	}
-	return liftHolderLocks(ts, locks, core.CauseRequest, core.Refuse(core.NotFound, refusal.NoHolderLock))
+	return liftHolderLocks(ts, locks, core.CauseRequest, ifNone)
 }

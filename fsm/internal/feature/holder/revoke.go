@@ -21,7 +21,8 @@ type RevokeOwn struct {
 	Unadopted string `cbor:"4,keyasint,omitempty"`
 	// UsedUp names used-up tokens, which lose their remembered answers. Since ProofVersion.
 	UsedUp []token.Accessor `cbor:"5,keyasint,omitempty"`
-	// Selection has no effect. A Rewind needs it for tokens that were dead and return. Since RecoveryVersion.
+	// A Rewind needs Selection for tokens that were dead and return. Since RecoveryVersion. From
+	// BatchFilterVersion on, its filter also ends the caller's batch tokens that match.
 	Selection *OwnSelection `cbor:"6,keyasint,omitempty"`
 }
 
@@ -54,6 +55,9 @@ func (c *RevokeOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	targets := x.ResolveOwnTokens(owned, c.Targets...)
 	// scope: these tokens have ended, and only those of the caller lose their answers.
 	m.Dedup.DropOwnUsedUp(ts.OwnershipOf(x.Caller, c.Entity), c.UsedUp)
+	if s := c.Selection; s != nil {
+		m.StopOwnBatchTokens(ts.OwnershipOf(x.Caller, c.Entity), s.Filter, s.Below, nil)
+	}
 	for _, r := range targets {
 		m.RevokeTree(r, causeHolder)
 	}
@@ -62,5 +66,8 @@ func (c *RevokeOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 }
 
 func (c *RevokeOwn) GoingBack(*core.Machine) core.Outcome {
-	return restore.Keep(core.TokensHold, func(rw *rewind) { rw.revokeRevivedOwn(c) })
+	return restore.Keep(core.TokensHold, func(rw *rewind) {
+		rw.revokeRevivedOwn(c)
+		rw.keepBatchRevocation(c)
+	})
 }

@@ -32,6 +32,20 @@ func (rw *rewind) revokeRevivedOwn(c *RevokeOwn) {
 	}
 }
 
+// keepBatchRevocation ends the batch tokens that a holder's filter has ended in the history.
+func (rw *rewind) keepBatchRevocation(c *RevokeOwn) {
+	if c.Selection == nil || c.Selection.Filter == "" {
+		return
+	}
+	history := &rw.History.Tokens
+	owned := history.OwnershipOf(history.Forest.Find(c.Caller.Token), c.Entity)
+	for _, r := range rw.History.JustRevokedOwnFilters(owned, c.Selection.Filter) {
+		if rw.Record(restore.LaterRevocation, "own tokens"); !rw.Step.Undone {
+			rw.Past.KeepRevokedFilter(r)
+		}
+	}
+}
+
 // matchRevivedOwn returns the revived tokens of a holder that its filter selects, with the entities of the history.
 func (rw *rewind) matchRevivedOwn(owned *forest.Ownership, s *OwnSelection) (refs []forest.Ref) {
 	f, err := rw.History.FilterDialect().Parse(s.Filter)

@@ -205,7 +205,7 @@ func (in *Incident) endToken(m *core.Machine, ref forest.Ref) {
 	if t.HasChildren() && !coversTree(&in.Source, trail) {
 		if _, ok := m.Tokens.CheckOrphaning(ref); ok {
 			m.Meta.Events.AddToken(core.EventTokenRevoked, core.CauseOrphan, t)
-			m.Tokens.Forest.RevokeOrphan(ref)
+			m.Tokens.RevokeOrphan(ref)
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -29,6 +30,9 @@ type ReturningToken struct {
 	CustomerSince token.Instant  `cbor:"9,keyasint,omitempty"`
 	// FormerParent was revoked alone while the token was away. The undo of that request attaches the token.
 	FormerParent token.Accessor `cbor:"10,keyasint,omitempty"`
+	// LastFilter is the version of the token's last revocation or lock by filter. These have gone with the
+	// token, so the earlier batch tokens in its tree stay invalid. Since BatchFilterVersion.
+	LastFilter revokedpath.Version `cbor:"11,keyasint,omitzero"`
 }
 
 // CopyToken reads a token of m. It leaves out the budgets that exist at the destination.
@@ -43,6 +47,7 @@ func CopyToken(m *core.Machine, ref forest.Ref, exists func(token.BudgetID) bool
 	for _, l := range ts.HolderLocks.On(t.Record.Hash) {
 		t.Locks = append(t.Locks, *l)
 	}
+	t.LastFilter = ts.NewestOwnFilter(t.Record.Hash)
 	t.Budgets = ts.Budgets.Table.Export(t.Record.Budget, exists)
 	t.Customer, t.CustomerSince = customerOf(m, t.Record.Budget)
 	return t
@@ -97,6 +102,7 @@ func (t *ReturningToken) insert(m *core.Machine) outcome {
 		return notAdmitted
 	}
 	ts.Forest.Token(ref).RecordUse(t.LastUsed)
+	ts.EndBatchTokensBelow(ref, t.LastFilter)
 	wrapping.Of(m).Import(rec.Hash, t.Cubbyhole)
 	m.Meta.Events.AddToken(core.EventTokenCreated, CauseUndo, ts.Forest.Token(ref))
 	return returned

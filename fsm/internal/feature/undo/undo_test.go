@@ -467,3 +467,22 @@ func TestTokensReturnWithoutAPermit(t *testing.T) {
 	}
 	s.WantAlive(true, revoked)
 }
+
+func TestReturnOfAHolderRevivesNoBatchTokenThatItRevoked(t *testing.T) {
+	s := newSite(t)
+	parent := s.CreateToken(s.Root, nil)
+	issue := func() *core.BatchToken {
+		return &core.BatchToken{
+			Parent: fsmtest.MustLookup(s.Fixture, parent).Accessor, Path: "auth/token/create",
+			Created: s.At, TTL: time.Hour, Issued: s.M.StateVersion(),
+		}
+	}
+	revoked := issue()
+	s.MustApply(&holder.RevokeOwn{Caller: s.As(parent), Selection: &holder.OwnSelection{Filter: `type == "batch"`}})
+	later := issue()
+	s.send("mistake", revoke(parent))
+	s.wantUndo("mistake", "1 token returned")
+	if old, young := s.M.BatchAlive(revoked, s.At), s.M.BatchAlive(later, s.At); old || !young {
+		t.Errorf("the revoked batch token is alive: %v, and a later one: %v; want false and true", old, young)
+	}
+}
