@@ -117,11 +117,3 @@ func TestRevocationByFilterEndsEarlierBatchTokensForGood(t *testing.T) {
 		})
 	}
 }
-
-func TestHolderCannotSelectBatchTokens(t *testing.T) {
-	t.Parallel()
-	s := apitest.NewLockServer(t)
-	for _, path := range []string{"sys/grove/own/tokens/revoke", "sys/grove/own/locks/a"} {
-		s.Post(rootID, path, obj{"filter": `type == "batch"`}).Refused(400, "their parent")
-	}
-}

@@ -45,16 +45,21 @@ func writeOwnLock(rq *request.Context) (*wire.Response, error) {
 	case len(sel.tops) > fsm.MaxHolderLocks:
 		return nil, apierror.BadRequest("the filter selects %d trees, and a holder may keep %d locked: "+
 			"narrow the filter, or lock their parent", len(sel.tops), fsm.MaxHolderLocks)
-	case len(sel.tops) == 0 && !rq.Fields.Boolean("dry_run"):
+	case len(sel.tops) == 0 && !asksForBatchTokens(sel.batches) && !rq.Fields.Boolean("dry_run"):
 		return nil, fsm.Errorf(fsm.NotFound, "none of your tokens was selected, so nothing was locked: "+
-			"a holder's lock does not cover tokens that are created later")
+			"a holder's lock does not cover tokens that are created later, "+
+			`and a filter that is meant for batch tokens alone needs type == "batch"`)
 	}
 	d := newOwnLockData(rq.Clock().Calendar(), &l, accessorsOf(sel.tops))
 	d.Tokens, d.DryRun = new(len(sel.all)), new(rq.Fields.Boolean("dry_run"))
-	rs, _, err := commitOwn(rq, wire.System(d), &fsm.LockOwn{
+	c := &fsm.LockOwn{
 		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: d.Accessors, Name: l.Name, Reason: l.Reason,
 		Until: l.Until,
-	})
+	}
+	if sel.batches != nil {
+		c.Filter, c.Below = sel.batches.String(), token.Accessor(rq.Fields.Text("below"))
+	}
+	rs, _, err := commitOwn(rq, wire.System(d), c)
 	return rs, err
 }
 
@@ -77,9 +82,11 @@ func listOwnLocks(rq *request.Context) (*wire.Response, error) {
 	info := map[string]*ownLockData{}
 	for _, l := range locks {
 		if info[l.Name] == nil {
-			info[l.Name] = newOwnLockData(rq.Clock().Calendar(), &l.HolderLock, nil)
+			info[l.Name] = newOwnLockData(rq.Clock().Calendar(), &l.HolderLock, []token.Accessor{})
 		}
-		info[l.Name].Accessors = append(info[l.Name].Accessors, l.Accessor)
+		if l.Accessor != "" { // a lock on batch tokens has none
+			info[l.Name].Accessors = append(info[l.Name].Accessors, l.Accessor)
+		}
 	}
 	return wire.System(map[string]any{"keys": slices.Sorted(maps.Keys(info)), "key_info": info}), nil
 }

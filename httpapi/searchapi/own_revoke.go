@@ -36,10 +36,12 @@ func revokeOwnTokens(rq *request.Context) (*wire.Response, error) {
 	}
 	var c fsm.Command = &fsm.RevokeOwn{
 		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: accessorsOf(sel.tops), UsedUp: usedUp,
-		Unadopted: filterForUnadopted(rq, sel.set.holder), Selection: selectionForArchive(rq),
+		Unadopted: filterForUnadopted(rq, sel.set.holder), Selection: selectionOf(rq, &sel),
 	}
 	if sel.matched == 0 && rq.Fields.Boolean("require_match") {
 		c = &fsm.RevokeOwn{Caller: rq.CommandCaller()}
+	} else if sel.matched == 0 && sel.batches != nil && rq.Fields.Boolean("dry_run") {
+		rq.Warn(revocation.OnlyBatchTokensWarning)
 	}
 	if id := token.ID(rq.Fields.Text("token")); sel.matched == 1 && rq.KeyResolver().WarnIfTokenSurvives(id) {
 		c, sel.all = rq.KeyResolver().RevocationOf(id), nil
@@ -49,9 +51,10 @@ func revokeOwnTokens(rq *request.Context) (*wire.Response, error) {
 	return rs, err
 }
 
-// selectionForArchive returns the value of fsm.RevokeOwn.Selection.
-func selectionForArchive(rq *request.Context) *fsm.OwnSelection {
-	if !rq.Node.Archives() || !rq.Node.SupportsVersion(fsm.RecoveryVersion) {
+// selectionOf returns the value of fsm.RevokeOwn.Selection, which batch tokens and the archive need.
+func selectionOf(rq *request.Context, sel *ownSelection) *fsm.OwnSelection {
+	archives := rq.Node.Archives() && rq.Node.SupportsVersion(fsm.RecoveryVersion)
+	if !archives && sel.batches == nil {
 		return nil
 	}
 	s := &fsm.OwnSelection{Below: token.Accessor(rq.Fields.Text("below"))}

@@ -15,8 +15,10 @@ import (
 // ownSelection holds the tokens that a holder's revocation or lock concerns. It never contains the
 // caller.
 type ownSelection struct {
-	set       *ownSet
-	matched   int
+	set     *ownSet
+	matched int
+	// batches is the filter of the request if it stops batch tokens too, which the other fields do not count.
+	batches   *filter.Filter
 	tops, all []*ownToken // see ownSet.treesOf
 }
 
@@ -43,6 +45,11 @@ func selectOwnTokens(rq *request.Context) (sel ownSelection, err error) {
 	if err != nil {
 		return sel, err
 	}
+	if rq.Fields.Has("filter") {
+		if sel.batches, err = filterForBatchTokens(rq); err != nil {
+			return sel, err
+		}
+	}
 	sel.matched = len(matches)
 	sel.tops, sel.all = sel.set.treesOf(matches)
 	if expect != nil && (*expect != uint64(len(sel.all)) || !sel.set.complete) {
@@ -51,6 +58,36 @@ func selectOwnTokens(rq *request.Context) (sel ownSelection, err error) {
 			len(sel.all), *expect)
 	}
 	return sel, nil
+}
+
+// filterForBatchTokens returns the value of ownSelection.batches.
+func filterForBatchTokens(rq *request.Context) (*filter.Filter, error) {
+	f, err := parseOwnFilter(rq, filter.Parse)
+	if err != nil || !fsm.MayMatchBatchTokens(f, rq.Clock().Calendar(), rq.State.Now) {
+		return nil, err
+	}
+	if rq.Node.SupportsVersion(fsm.BatchFilterVersion) {
+		if _, err := filter.ParseCheap(f.String()); err != nil {
+			return nil, apierror.BadRequest(`%v; or add type == "service", which spares batch tokens and allows it`, err)
+		}
+		return f, nil
+	}
+	if asksForBatchTokens(f) {
+		return nil, apierror.BadRequest("a holder's filter selects no batch tokens until the cluster has version %d: "+
+			"revoke or lock their parent, or ask an administrator", fsm.BatchFilterVersion)
+	}
+	if !rq.Fields.Boolean("require_match") {
+		rq.Advise("Matching batch tokens keep working until the cluster has version %d: revoke or lock their parent.",
+			fsm.BatchFilterVersion)
+	}
+	return nil, nil
+}
+
+// asksForBatchTokens reports whether f, which may be nil, has a condition such as type == "batch".
+func asksForBatchTokens(f *filter.Filter) bool {
+	return slices.ContainsFunc(f.Conditions(), func(c *filter.Condition) bool {
+		return c.Field == filter.Type && (c.Value == "batch") != f.Negates(c)
+	})
 }
 
 func matchOwnTokens(rq *request.Context) (*ownSet, []*ownToken, error) {
@@ -85,10 +122,6 @@ func checkOwnWriteFilter(f *filter.Filter) error {
 		if c.ReadsOwners() && c.Value != "" && f.Negates(c) {
 			return apierror.BadRequest("invalid filter: a holder cannot negate %s, "+
 				"because a misspelled name would select all tokens", c.Name)
-		}
-		if c.Field == filter.Type && (c.Value == "batch") != f.Negates(c) {
-			return apierror.BadRequest("invalid filter: a holder selects only service tokens; " +
-				"to stop batch tokens, revoke or lock their parent, or ask an administrator")
 		}
 	}
 	return checkEmptyMetadata(f)

@@ -170,6 +170,7 @@ func TestOwnRoutesRefuseBadInput(t *testing.T) {
 		{obj{"filter": "renewable == true", "accessor": "a"}, "want either a filter"},
 		{obj{"filtre": "renewable == true"}, "unknown parameter"},
 		{obj{"filter": `owner != "bobb"`}, "cannot negate owner"},
+		{obj{"filter": `meta.name matches "a[ab]{11}c"`}, `add type == "service"`},
 		{obj{"filter": `meta.name != ""`}, "is not empty"},
 		{obj{"accessor": f.accessor["job"]}, "the token of the request"},
 	} {

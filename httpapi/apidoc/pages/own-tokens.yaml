@@ -57,7 +57,7 @@ routes:
   - route: POST sys/grove/own/locks/{name}
     summary: Suspends some of your tokens with their descendants, or replaces your lock of that name.
     description: Send either `filter` or `accessor`. The lock covers the tokens that match now, and
-      never the caller.
+      never the caller. A filter also covers your matching batch tokens, which are not counted.
     parameters:
       filter: Selects the tokens.
       accessor: Selects one token.
@@ -71,7 +71,7 @@ routes:
       tokens: (integer) The number of locked tokens, with descendants.
       dry_run: (boolean) Whether the request was a dry run.
     errors:
-      404: None of your tokens was selected.
+      404: None of your service tokens was selected, and the filter does not ask for batch tokens.
       409: The number of tokens differs from `expect`. Nothing was locked.
     example: {accessor: <accessor>, reason: The job is looping, ttl: 1h}
 
@@ -103,6 +103,7 @@ routes:
 
   - route: DELETE sys/grove/tokens/{accessor}/locks
     summary: Lets an administrator lift the locks that holders have attached to a token.
+    description: It also lifts the locks that this token or its entity has put on batch tokens.
     parameters:
       accessor: (example <accessor of a locked token>) The accessor of any token.
     errors:
@@ -111,7 +112,8 @@ routes:
   - route: POST sys/grove/own/tokens/revoke
     summary: Revokes some of your tokens with their descendants and leases, in one step.
     description: Send one of `filter`, `accessor` and `token`. The caller is never revoked. The
-      response describes the tokens as they were just before the write.
+      response describes the tokens as they were just before the write. A filter also ends your
+      matching batch tokens, which are not counted.
     parameters:
       filter: Selects the tokens.
       accessor: Selects one token, whatever the size of its tree.

@@ -107,7 +107,7 @@ func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response,
 		WarnOfUnadoptedTokens(rq)
 	}
 	if report.Tokens == 0 && endsBatchTokens(rq, targets.Filter) {
-		rq.Warn("no service token matches, but matching batch tokens would end, which are not stored and not counted")
+		rq.Warn(OnlyBatchTokensWarning)
 	}
 	data := reportData(rq, &report, s.Index(), true)
 	tell(rq.Warn, survivorsOf(rq, targets).notice(rq, state))
@@ -125,6 +125,9 @@ func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response,
 	}
 	return wire.System(data), nil
 }
+
+// OnlyBatchTokensWarning tells that a dry run without matches may still have an effect. The command line reads it.
+const OnlyBatchTokensWarning = "no service token matches, but matching batch tokens would end, which are not stored and not counted"
 
 // endsBatchTokens reports whether a revocation by f, which may be nil, can end batch tokens.
 func endsBatchTokens(rq *request.Context, f *filter.Filter) bool {
