@@ -23,13 +23,16 @@ func TestDenyOfANameHoldsInVersion2(t *testing.T) {
 		{[]string{"old/data/team/* read", "old/team/* deny"}, false},
 		{[]string{path + " read", "old/team/admin deny"}, false},
 		{[]string{"old/* read", "old/team/{{identity.entity.name}} deny"}, false},
+		{[]string{"old/* read", "old/team/* deny", "old/team/ad* create"}, false},
+		{[]string{"old/* read", "old/team/* deny", "old/team/admin list"}, false},
+		{[]string{"old/* read", "old/team/* deny", "old/team/admin read"}, false},
 
 		{[]string{"old/* read", "old/team/other deny"}, true},
 		{[]string{"old/data/* read", "old/* deny"}, true},
 		{[]string{"old/data/* read", "* deny"}, true},
 		{[]string{path + " read", "old/team/* deny"}, true},
 		{[]string{"old/+/team/ad* read", "old/team/* deny"}, true},
-		{[]string{"old/* read", "old/team/* deny", "old/team/admin read"}, true},
+		{[]string{path + " read", "old/team/* deny", "old/team/ad* create"}, true},
 	} {
 		id := s.TokenWithPolicy(stanzas(c.rules...))
 		question := obj{"token": id, "capability": "read", "path": path}

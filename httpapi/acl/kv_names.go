@@ -60,10 +60,34 @@ func (a *ACL) orDenyOfName(m match, path string, list bool) match {
 	if name == "" {
 		return m
 	}
-	if deny := a.findRule(name, list); deny.isDeny() && deny.overrules(m, mount) {
+	if deny := a.findDeny(name, list); deny.isDeny() && deny.overrules(m, mount) {
 		return deny
 	}
 	return m
+}
+
+// findDeny returns the deny of the highest priority that matches a name, or the zero match. A narrower
+// rule for the name makes no exception, because it does not match the paths of version 2.
+func (a *ACL) findDeny(name string, list bool) (deny match) {
+	if best := a.findRule(name, list); best.isDeny() || best.permission == nil {
+		return best
+	}
+	for _, m := range a.appendTemplateMatches(nil, name) {
+		if m.isDeny() {
+			deny = deny.orHigher(m)
+		}
+	}
+	for _, l := range a.layers {
+		c := l.wild.walk(name)
+		for m := c.nextMatch(); m.permission != nil; m = c.nextMatch() {
+			if m.isDeny() {
+				deny = deny.orHigher(m)
+				break
+			}
+			c.plain = false // a shorter prefix may deny
+		}
+	}
+	return deny
 }
 
 func (m *match) isDeny() bool { return m.permission != nil && m.bits&policy.Deny != 0 }
