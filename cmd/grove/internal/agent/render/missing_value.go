@@ -17,12 +17,14 @@ import (
 // password. The option missingkey=error also fails an "if" on such a key, and a search of the output
 // misses encoded text and refuses a secret that has this text. So the agent checks each printed value.
 
-// guardName is the function that guardedText appends to each action that prints.
-const guardName = "requireValue"
+// The functions that guardedText appends to the actions that print. blankName is for a template that lists
+// all fields of a secret, as the injector's default does. It has asked for no key, and some engines always
+// answer with a null field.
+const guardName, blankName = "requireValue", "blankIfNull"
 
 var errNoValue = errors.New("the key is missing or null: write it into the secret, or give a default with or, if or with")
 
-// valueGuards returns the function guardName, and replacements for the functions that turn a missing
+// valueGuards returns the functions guardName and blankName, and replacements for the functions that turn a missing
 // value into a placeholder.
 func valueGuards() map[string]any {
 	guarded := func(print func(...any) string) func(...any) (string, error) {
@@ -35,6 +37,12 @@ func valueGuards() map[string]any {
 	}
 	return map[string]any{
 		guardName: func(_ string, value any) (any, error) { return value, checkValues(value) },
+		blankName: func(_ string, value any) any {
+			if value == nil {
+				return ""
+			}
+			return value
+		},
 		"printf": func(format string, values ...any) (string, error) {
 			if format == "%T" { // templates compare the result to find the type of a value
 				return fmt.Sprintf(format, values...), nil
@@ -55,7 +63,7 @@ func checkValues(values ...any) error {
 }
 
 // guardedText returns the text of a template, in which each action that prints ends with a call of
-// guardName. The argument of that call names the action in an error. All lines keep their numbers.
+// its guard. The argument of that call names the action in an error. All lines keep their numbers.
 func guardedText(t *config.Template) (string, error) {
 	text := t.Contents
 	if t.Source != "" {
@@ -69,32 +77,42 @@ func guardedText(t *config.Template) (string, error) {
 	if _, err := parser.Parse(text, t.LeftDelimiter, t.RightDelimiter, trees); err != nil {
 		return "", fmt.Errorf("%w: parse: %w", errSyntax, err)
 	}
-	var actions []*parse.ActionNode
+	var actions []printingAction
 	for _, tree := range trees { // order: sorted below
-		actions = append(actions, printingActions(tree.Root)...)
+		actions = append(actions, printingActions(tree.Root, "")...)
 	}
-	slices.SortFunc(actions, func(a, b *parse.ActionNode) int { return cmp.Compare(a.Pos, b.Pos) })
+	slices.SortFunc(actions, func(a, b printingAction) int { return cmp.Compare(a.Pos, b.Pos) })
 	var guarded strings.Builder
 	copied := 0
 	for _, action := range actions {
 		end := endOfPipeline(text, int(action.Pos), cmp.Or(t.RightDelimiter, "}}"))
-		fmt.Fprintf(&guarded, "%s | %s %q ", text[copied:end], guardName, action.Pipe)
+		fmt.Fprintf(&guarded, "%s | %s %q ", text[copied:end], action.guard, action.Pipe)
 		copied = end
 	}
 	return guarded.String() + text[copied:], nil
 }
 
-// printingActions returns the actions in and below list that assign no variable. list may be nil.
-func printingActions(list *parse.ListNode) (actions []*parse.ActionNode) {
+// printingAction is an action that assigns no variable, with the function that checks its value.
+type printingAction struct {
+	*parse.ActionNode
+	guard string
+}
+
+// printingActions returns the actions in and below list, which may be nil. listed is the variable for the
+// values of the enclosing "range $key, $value", or "".
+func printingActions(list *parse.ListNode, listed string) (actions []printingAction) {
 	if list == nil {
 		return nil
 	}
 	for _, node := range list.Nodes {
 		var branch parse.BranchNode
+		inner := listed
 		switch node := node.(type) {
 		case *parse.ActionNode:
-			if len(node.Pipe.Decl) == 0 {
-				actions = append(actions, node)
+			if node.Pipe.String() == listed {
+				actions = append(actions, printingAction{node, blankName})
+			} else if len(node.Pipe.Decl) == 0 {
+				actions = append(actions, printingAction{node, guardName})
 			}
 		case *parse.IfNode:
 			branch = node.BranchNode
@@ -102,9 +120,12 @@ func printingActions(list *parse.ListNode) (actions []*parse.ActionNode) {
 			branch = node.BranchNode
 		case *parse.RangeNode:
 			branch = node.BranchNode
+			if variables := node.Pipe.Decl; len(variables) == 2 {
+				inner = variables[1].String()
+			}
 		}
-		actions = append(actions, printingActions(branch.List)...)
-		actions = append(actions, printingActions(branch.ElseList)...)
+		actions = append(actions, printingActions(branch.List, inner)...)
+		actions = append(actions, printingActions(branch.ElseList, listed)...)
 	}
 	return actions
 }

@@ -26,6 +26,7 @@ func TestPrintingAMissingValueFails(t *testing.T) {
 		`{{ .missing }}`, `{{.null}}`, `{{ index . "missing" }}`, `{{ or .missing .null }}`, `{{ $v := .missing }}{{ $v }}`,
 		"{{- .missing\n-}}", `{{ if .null }}{{ else if .a }}{{ .missing }}{{ end }}`, `{{ range . }}{{ . }}{{ end }}`,
 		`{{ .missing | printf "%s" }}`, `{{ printf "%v:%v" .a .missing | base64Encode }}`, `{{ print .missing }}`,
+		`{{ range $k, $v := . }}{{ $.missing }}{{ end }}`,
 		`{{ .missing | println }}`, `{{ .missing | html }}`, `{{ js .missing }}`, `{{ .missing | urlquery }}`,
 		`{{ .missing | sprig_toString }}`, `{{ template "password" . }}`, `{{ executeTemplate "password" . | base64Encode }}`,
 	} {
@@ -47,6 +48,7 @@ func TestTemplatesThatHandleAMissingValueWork(t *testing.T) {
 		`{{ or .missing "default" }}`:                          "default",
 		`{{ .missing | sprig_default "default" }}`:             "default",
 		`{{ $v := .missing }}{{ $v = .a }}{{ $v }}`:            "x",
+		`{{ range $k, $v := . }}{{ $k }}={{ $v }};{{ end }}`:   "a=x;null=;text=<no value>;",
 		`{{ printf "%T" .missing }}`:                           "<nil>",
 		`{{ .text }} {{ .text | printf "%s" }} <no value>`:     "<no value> <no value> <no value>",
 		`{{ print . | len }} {{ '"' }} {{ -1 }}{{ .a | }}`:     "35 34 -1x",
