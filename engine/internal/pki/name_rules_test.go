@@ -224,6 +224,13 @@ func FuzzCSRNames(f *testing.F) {
 	})
 }
 
+func TestRemovingTheNetworksOfARoleOpensNoAddress(t *testing.T) {
+	m := newMount(t)
+	m.setRole(values{"allowed_ip_sans_cidr": list{"10.0.0.0/8"}})
+	m.Refused(fsm.Invalid, "allow_ip_sans=false", engine.Write, "roles/r", values{"allowed_domains": list{"example.com"}})
+	m.setRole(values{"allow_ip_sans": false})
+}
+
 func TestRoleAllowsIPAddressesOnlyIfItSaysSo(t *testing.T) {
 	for name, tc := range map[string]struct {
 		writes []values

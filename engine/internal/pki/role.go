@@ -71,7 +71,7 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	if err != nil || (!found && rq.Op == engine.Patch) {
 		return nil, cmp.Or(err, engine.Missing("unknown role: %s", rq.Text("name")))
 	}
-	tied, allowedIPs := r.RevokeWithToken, r.IPs
+	tied, allowedIPs, hadNetworks := r.RevokeWithToken, r.IPs, len(r.IPBlocks) > 0
 	if err := update(r, roleSchema, rq); err != nil {
 		return nil, err
 	}
@@ -83,7 +83,11 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	switch {
 	case resetsIPs, !found && !rq.Has("allow_ip_sans"):
 		r.IPs = r.AnyName || len(r.IPBlocks) > 0
-	case !rq.Has("allow_ip_sans"):
+	case rq.Has("allow_ip_sans"):
+	case allowedIPs && hadNetworks && len(r.IPBlocks) == 0:
+		return nil, engine.Invalid("without allowed_ip_sans_cidr, the role would allow every IP address: " +
+			"send allow_ip_sans=false for none, or true for all")
+	default:
 		r.IPs = allowedIPs
 	}
 	warnings, err := r.check()
