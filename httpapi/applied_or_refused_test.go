@@ -38,6 +38,13 @@ func TestNearMissOfARestrictionIsRefused(t *testing.T) {
 		{"auth/token/create", obj{"use-limit": 1}, "num_uses"},
 		{"auth/token/create", obj{"policy": "default"}, "policies"},
 		{"auth/token/create-orphan", obj{"token_bound_cidrs": "10.0.0.0/8"}, "bound_cidrs"},
+		{"auth/token/create", obj{"role": "ci"}, "auth/token/create/ROLE"},
+		{"auth/token/create-orphan", obj{"role_name": "ci"}, "auth/token/create/ROLE"},
+		{"auth/approle/role/r", obj{"secret_id_uses": 1}, "secret_id_num_uses"},
+		{"auth/approle/role/r", obj{"token_use_limit": 1}, "token_num_uses"},
+		{"sys/mounts/old/tune", obj{"config": obj{"max_lease_ttl": "1h"}}, "max_lease_ttl outside of config"},
+		{"secret/config", obj{"cas": true}, "cas_required"},
+		{"pki/roles/r", obj{"client-flag": false}, "client_flag"},
 		{"pki/roles/r", obj{"allow_ip_san": false}, "allow_ip_sans"},
 		{"ssh/roles/r", obj{"maxttl": "1h"}, "max_ttl"},
 		{"database/roles/r", obj{"ttl": "1h"}, "default_ttl"},
@@ -69,7 +76,7 @@ func TestCASBesideDataIsApplied(t *testing.T) {
 			body := apitest.Merged(obj{"data": obj{"a": "c"}}, more)
 			return s.Call(method, rootID, "secret/data/a", body, "Content-Type", "application/merge-patch+json")
 		}
-		write(obj{"cas": 1}).Refused(400, "did not match")
+		write(obj{"cas": 1}).Refused(400, "did not match the current version: Grove also applies a cas beside data")
 		write(obj{"cas": "1"}).Refused(400, "did not match")
 		write(obj{"cas": -1}).Refused(400, "did not match")
 		write(obj{"cas": "one"}).Refused(400, "cas")

@@ -36,7 +36,7 @@ func TestSlashEvadesNoDeny(t *testing.T) {
 		id := s.TokenWithPolicy(`path "` + path + `*" { capabilities = ["update", "sudo"] } path "` + path + `auth/ldap" { capabilities = ["deny"] }`)
 		s.Put(id, path+"auth/ldap", nil).Refused(403, "permission denied")
 		s.Put(id, path+"auth/ldap/", nil).Refused(403, "permission denied")
-		s.Put(id, path+"auth/other/", nil).Want(200)
+		s.Put(id, path+"auth/token/create/", nil).Want(204)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 var (
 	restrictingWords = []string{
 		"allow", "allowed", "audience", "bind", "bound", "budget", "cas", "cidr", "cidrs", "deny", "disable",
-		"disabled", "disallowed", "enforce", "exclude", "excluded", "lockout", "max", "min", "permitted",
+		"disabled", "disallowed", "enforce", "exclude", "excluded", "flag", "lockout", "max", "min", "permitted",
 		"policies", "require", "required", "trusted", "ttl", "uses", "verify",
 	}
 	restrictingNames = []string{
@@ -36,12 +36,17 @@ func isRestriction(name string) bool {
 // stands for. Its keys are results of lettersOf. It omits the names that stemOf already relates.
 var otherNames = map[string][]string{
 	"uselimit":             {"num_uses", "token_num_uses", "secret_id_num_uses"},
+	"tokenuselimit":        {"num_uses", "token_num_uses"},
+	"secretiduselimit":     {"secret_id_num_uses"},
+	"secretiduses":         {"secret_id_num_uses"},
+	"tokenuses":            {"num_uses", "token_num_uses"},
+	"uses":                 {"num_uses", "token_num_uses", "secret_id_num_uses"},
 	"ttl":                  {"default_ttl", "default_lease_ttl", "key_ttl"},
 	"maxttl":               {"explicit_max_ttl", "max_lease_ttl", "key_max_ttl"},
 	"requests":             {"budget_requests", "token_budget_requests"},
 	"tokens":               {"budget_tokens", "token_budget_tokens"},
 	"refill":               {"budget_refill", "token_budget_refill"},
-	"cas":                  {"metadata_cas"},
+	"cas":                  {"cas_required", "metadata_cas"},
 	"checkandset":          {"cas"},
 	"secretidboundcidrs":   {"cidr_list"},
 	"userlockoutthreshold": {"user_lockout_config"},

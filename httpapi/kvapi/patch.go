@@ -142,7 +142,7 @@ func (a *API) patchData(rq *request.Context) (*wire.Response, error) {
 		v, _ := t.Version(p.Name, s.Current)
 		switch {
 		case cas != 0 && cas != fsm.ExpectVersion(s.Current) && (s.Current == 0 || !v.Readable(rq.State.Now)):
-			return nil, apierror.BadRequest("%v", refusal.New(refusal.CASMismatch))
+			return nil, withCASRemedy(rq, apierror.BadRequest("%v", refusal.New(refusal.CASMismatch)))
 		case s.Current == 0:
 			return nil, apierror.ErrNotFound
 		case !v.Readable(rq.State.Now):
@@ -154,7 +154,7 @@ func (a *API) patchData(rq *request.Context) (*wire.Response, error) {
 		}
 		c.CAS = cas
 		r, err := rq.Propose(c)
-		return showWritten(rq, &r, err)
+		return showWritten(rq, &r, withCASRemedy(rq, err))
 	})
 }
 

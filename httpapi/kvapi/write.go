@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -55,7 +56,7 @@ func (a *API) writeData(rq *request.Context) (*wire.Response, error) {
 		v, _ := r.WrittenSecret()
 		rivals.record(v.Number - min(first, v.Number))
 	}
-	return showWritten(rq, &r, err)
+	return showWritten(rq, &r, withCASRemedy(rq, err))
 }
 
 // decodeWrite returns the fields of a write or a patch, and refuses a response that cannot be wrapped.
@@ -87,7 +88,7 @@ func decodeWrite(rq *request.Context) (data map[string]any, cas fsm.CheckAndSet,
 }
 
 // withCASBesideData returns the check-and-set of a request whose options ask for inOptions. Beside data, a 0
-// is ignored as in Vault, because Terraform sends it with every write.
+// is ignored as in Vault, because Terraform sends it unasked.
 func withCASBesideData(rq *request.Context, inOptions fsm.CheckAndSet) (fsm.CheckAndSet, error) {
 	beside := checkAndSet(rq.Fields, "cas")
 	switch {
@@ -100,6 +101,16 @@ func withCASBesideData(rq *request.Context, inOptions fsm.CheckAndSet) (fsm.Chec
 		return 0, apierror.BadRequest("cas and options.cas differ, and nothing was done: send only options.cas")
 	}
 	return beside, nil
+}
+
+// withCASRemedy explains the mismatch of a cas beside data. Vault ignores that field, so a program may send a
+// constant there. err may be nil.
+func withCASRemedy(rq *request.Context, err error) error {
+	if err == nil || rq.Fields.Integer("cas") == 0 || err.Error() != refusal.New(refusal.CASMismatch).Error() {
+		return err
+	}
+	return apierror.BadRequest("%v: Grove also applies a cas beside data, so send the current version there, "+
+		"or remove the field, which is the argument cas in Terraform", err)
 }
 
 // checkAndSet converts a field that holds an expected version. No version matches a negative number.

@@ -258,9 +258,7 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 		return err
 	}
 	if err := field.CheckNearMisses(configFields, rq.Input.Data, rq.IgnoredFields); err != nil {
-		if err := apierror.BadRequest("%v inside config", err); err != nil {
-			return err
-		}
+		return apierror.BadRequest("%v inside config", err)
 	}
 	if err := checkVersion(mt, requestedVersion(rq)); err != nil {
 		return err

@@ -91,6 +91,10 @@ func (c *mountClass) showTune(rq *request.Context) (*wire.Response, error) {
 // tuneMount changes the settings of a mount.
 func (c *mountClass) tuneMount(rq *request.Context) (*wire.Response, error) {
 	path := mountPath(rq, c)
+	config, _ := rq.Input.Data["config"].(map[string]any) // where a new mount has these fields
+	if err := field.CheckNearMisses(tuneFields, config, slices.Sorted(maps.Keys(config))); err != nil {
+		return nil, apierror.BadRequest("%v outside of config", err)
+	}
 	mt, ok := findNamedMount(rq, c)
 	switch {
 	case slices.Contains(mount.Reserved, path):

@@ -28,9 +28,21 @@ var createFields = engine.Fields{
 	"entity_alias": engine.Text, "track_usage": engine.Boolean, "require_customer_budget": engine.Boolean,
 }.With(narrowingFields).With(constraintFields)
 
-func createToken(rq *request.Context) (*wire.Response, error) { return create(rq, nil, false) }
+func createToken(rq *request.Context) (*wire.Response, error) { return createWithoutRole(rq, false) }
 
-func createOrphan(rq *request.Context) (*wire.Response, error) { return create(rq, nil, true) }
+func createOrphan(rq *request.Context) (*wire.Response, error) { return createWithoutRole(rq, true) }
+
+// createWithoutRole refuses a role in the body, because the token would have none of its limits.
+func createWithoutRole(rq *request.Context, orphan bool) (*wire.Response, error) {
+	for _, name := range rq.IgnoredFields {
+		role, _ := rq.Input.Data[name].(string)
+		if role != "" && (name == "role" || name == "role_name") {
+			return nil, apierror.BadRequest("unknown field %q would restrict nothing, and nothing was done: "+
+				"name the role in the path, as in %s/ROLE", name, createPath)
+		}
+	}
+	return create(rq, nil, orphan)
+}
 
 func createWithRole(rq *request.Context) (*wire.Response, error) {
 	ro, ok := findRole(rq, rq.Fields.Text("role_name"))

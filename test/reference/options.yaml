@@ -110,7 +110,8 @@ sections:
   - title: listener "tcp"
     intro: |
       This block serves the API and the web interface. SIGHUP reads its certificate, its key and its
-      `tls_client_ca_file` again.
+      `tls_client_ca_file` again. A new node refuses
+      [the restrictions that Grove lacks](../configuration.md#restrictions-of-a-listener), such as `chroot_namespace`.
     entries:
       address: The host and port of the API.
       cluster_address: The host and port for the links between nodes, in the first listener. By
@@ -190,8 +191,6 @@ sections:
         A `Content-Security-Policy` applies in addition to that of a page.
       telemetry: The access to the metrics. See [`telemetry`](#telemetry).
     ignored:
-      chroot_namespace: A new node [refuses to start](../configuration.md#restrictions-of-a-listener) with this option,
-        or with `role` or a limit of JSON or of the token's header.
       cors_enabled: Grove sends no CORS headers, so pages of other origins cannot read its
         responses.
 

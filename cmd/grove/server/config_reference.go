@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/keyservice"
@@ -44,7 +45,12 @@ func ConfigBlocks() map[string]ConfigBlock {
 }
 
 func (d *decoder) describe() ConfigBlock {
-	b := ConfigBlock{Options: map[string]ConfigOption{}, Ignored: d.ignored}
+	b := ConfigBlock{Options: map[string]ConfigOption{}}
+	for _, name := range d.ignored {
+		if isRefused := d.lost != nil && slices.Contains(restrictingOptions, name); !isRefused {
+			b.Ignored = append(b.Ignored, name)
+		}
+	}
 	for name := range d.blocks {
 		b.Options[name] = ConfigOption{Type: "block"}
 	}

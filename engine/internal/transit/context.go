@@ -63,7 +63,8 @@ func (k *key) checkUseless(f *uselessField) error {
 	case k.Strict:
 		return engine.Invalid("%s: %s", text, f.remedy)
 	case restricts != nil && restricts(f.name):
-		return engine.Invalid("%s, but a policy of the token relies on it: %s", text, f.remedy)
+		return engine.Invalid("%s, but a policy of the token relies on it: an administrator must move the data to a "+
+			"derived key or to one key for each context, or remove that rule", text)
 	}
 	if warning := text + ": " + f.remedy; !slices.Contains(k.warnings, warning) {
 		k.warnings = append(k.warnings, warning)

@@ -70,7 +70,10 @@ import (
 //   - teamReceiptVersion: a full table of receipts evicts those of the team that has the most.
 //   - joinCoverVersion: a lock of descendants follows the metadata of a key that joins a customer.
 //
-// Version 11 is that of release 0.10.0. The constants of its changes stand beside their code.
+// Version 11 is that of release 0.10.0:
+//   - NamedOnlyVersion: a token with named policies gets no others through its entity.
+//   - BatchFilterVersion: a revocation by filter, and a holder's lock by filter, stop batch tokens.
+//   - lockEscapeVersion: no change takes a token out of a lock.
 const ClusterVersion = 11
 
 // The changes of cluster version 1. Two more have no constant here, because the proposer checks
