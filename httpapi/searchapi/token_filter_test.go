@@ -34,7 +34,7 @@ func TestUnsetVariableSparesTheRootToken(t *testing.T) {
 	s.Post(rootID, revokeByFilter, obj{"filter": `meta.team is empty`, "dry_run": true}).Want(200).
 		Warns("your own token is among these tokens", "a root token is among these tokens")
 	s.Post(rootID, apitest.TeamLockPath, obj{"filter": `meta.team is empty`, "descendants": true, "dry_run": true}).Want(200).
-		Warns("The filter matches your own token. A locked token can only list, read and delete locks.", "a root token is among these tokens")
+		Warns("The lock covers your own token. A locked token can only list, read and delete locks.", "a root token is among these tokens")
 	search(s, "").Is("data.count", 2)
 }
 

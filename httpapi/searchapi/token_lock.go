@@ -74,7 +74,7 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 	d := newLockData(rq.Clock().Calendar(), l)
 	report, unlocked, err := search.PreviewLock(f, l.Descendants, rq.Caller.Hash)
 	if d.IncludesCaller = report.IncludesCaller || rq.Selection().MatchesCaller(f); d.IncludesCaller {
-		rq.Warn("The filter matches your own token. A locked token can only list, read and delete locks.")
+		rq.Warn("The lock covers your own token. A locked token can only list, read and delete locks.")
 	}
 	if err != nil {
 		rq.Warn("The matching tokens are not counted: %v", err)

@@ -151,6 +151,7 @@ func checkPrefixExists(rq *request.Context, prefix string) error {
 		return err
 	}
 	return apierror.BadRequest("nothing was revoked, because no mount or token is known at the prefix %.128q: "+
-		"compare it with `grove auth list` and `grove secrets list`; the prefix of a login starts with auth/",
+		"compare it with `grove auth list` and `grove secrets list`; the prefix of a login starts with auth/, "+
+		"and that of a namespace needs -namespace",
 		rq.Node.MaskTokens(rq, prefix))
 }

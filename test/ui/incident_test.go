@@ -70,6 +70,7 @@ func TestIncidentForms(t *testing.T) {
 	u := s.signIn(s.Root)
 	u.post("/ui/incidents", url.Values{"field": {"method"}, "value": {" "}}).want(400, "not empty")
 	u.post("/ui/incidents", url.Values{"field": {"method"}, "value": {"stuff"}}).want(400, "no mount or credential is known")
+	u.post("/ui/incidents", url.Values{"field": {"method"}, "value": {"staff/amy"}}).want(400, "no mount or credential is known")
 	shown := u.post("/ui/incidents", url.Values{"field": {"token"}, "value": {login}}).want(200, "token-billing").wantNo(login)
 	if strings.Contains(shown.Body, "<b>amy") {
 		t.Error("the name of an owner is markup, want text")

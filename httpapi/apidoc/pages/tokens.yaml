@@ -24,8 +24,8 @@ routes:
     permission: The parameters `id`, `no_parent` and `period`, and policies that the caller lacks,
       also need `sudo`.
     parameters:
-      policies: The policies of the token, which must be among those of the caller. By default, it
-        gets all of the caller's. If the request names any, the caller's entity and groups grant
+      policies: The policies of the token, which the caller must have, also through its entity or a group. By default, it
+        gets all of the caller's. If the request names any and has no `scope`, the caller's entity and groups grant
         [nothing else](../tokens.md#children-and-orphans) to the token.
       no_default_policy: Keeps Grove from adding the policy `default`, which lets a token look up,
         renew and revoke itself.

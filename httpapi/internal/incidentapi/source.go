@@ -96,9 +96,12 @@ func namedSource(rq *request.Context) (s source, err error) {
 }
 
 // checkPathExists refuses a method or a path that has never had a mount, unless a credential comes from there.
+// A path may lie inside a mount, but a method may not.
 func checkPathExists(rq *request.Context, s source) error {
-	path := cmp.Or(s.Method, s.Path)
-	if path == "" || mountview.HasHadMount(rq, rq.Cluster().All(), path) {
+	path, all := cmp.Or(s.Method, s.Path), rq.Cluster().All()
+	around := all.MountOf(s.Method + "/").Path
+	isInsideMethod := s.Method != "" && around != "" && around != s.Method+"/"
+	if path == "" || (!isInsideMethod && mountview.HasHadMount(rq, all, path)) {
 		return nil
 	}
 	if !rq.State.BarrierPassed {
