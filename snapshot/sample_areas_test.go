@@ -93,6 +93,7 @@ func sampleRevokedFilters(t testing.TB) *fsm.Machine {
 	b.applyEach(
 		&fsm.PutLock{Lock: fsm.Lock{Name: "team", Filter: `meta.a == "9"`, Created: sampleTime, Dialect: filter.Current}},
 		&fsm.RevokeByFilter{Filter: `locked == true or group == "staff"`, Dialect: filter.Current},
+		&fsm.RevokeByFilter{Filter: `meta.user == "Amy"`, Dialect: filter.Current},
 	)
 	return b.machine
 }

@@ -194,7 +194,9 @@ func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor,
 	lists := slices.Collect(m.Tokens.holderFilters(login, m.Tokens.Forest.FindAccessor(parent)))
 	lists = append(lists, ordered.At(m.RevokedPaths.filters.byTeam, ""))
 	filterRevoked := slices.ContainsFunc(lists, func(l []*RevokedFilter) bool { return len(l) > 0 && l[len(l)-1].At >= at })
-	if keysReplaced || filterRevoked || len(locks) > 0 {
+	lastValue := m.RevokedPaths.filters.lastRootValue
+	valueRevoked := lastValue != 0 && lastValue >= at
+	if keysReplaced || filterRevoked || valueRevoked || len(locks) > 0 {
 		return true
 	}
 	base := "auth/"

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -36,6 +38,15 @@ var (
 	ReadFastResults = readFastResults
 	ReadTokenRow    = readTokenRow
 )
+
+// RevokedFilterRows returns the entries of all lists.
+func (m *Machine) RevokedFilterRows() []RevokedFilter { return m.RevokedPaths.filters.rows() }
+
+// MatchesAnyRevokedFilter evaluates all entries for a batch token, whatever their lists.
+func (m *Machine) MatchesAnyRevokedFilter(b *BatchToken, now token.Instant) bool {
+	matches := m.Tokens.batchMatcher(b, now)
+	return slices.ContainsFunc(m.RevokedFilterRows(), func(r RevokedFilter) bool { return b.Issued.Before(r.Version) && matches(&r) })
+}
 
 func (t RowType) Kind() RowKind { return t.kind }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
@@ -33,15 +34,19 @@ type batchHolder struct {
 	Entity string     `cbor:"2,keyasint,omitempty"` // one of their entities
 	// Orphaned is the token.StepID of a former ancestor that was revoked without its children.
 	Orphaned string `cbor:"3,keyasint,omitempty"`
+	// Value is a field with its value, and a team; see valueHolder. The list has the filters of administrators.
+	Value string `cbor:"4,keyasint,omitempty"`
 }
 
-// orphanedPrefix starts the keys with batchHolder.Orphaned, which sort after all others.
-const orphanedPrefix = "z"
+// The starts of the keys with batchHolder.Value and with batchHolder.Orphaned.
+const valuePrefix, orphanedPrefix = "v", "z"
 
 func (h batchHolder) key() string {
 	switch {
 	case h.Orphaned != "":
 		return orphanedPrefix + h.Orphaned
+	case h.Value != "":
+		return valuePrefix + h.Value
 	case h.Entity != "":
 		return "e" + h.Entity
 	}
@@ -61,8 +66,10 @@ type OwnFilter struct {
 
 func (r *RevokedFilter) isLock() bool { return r.Own.Lock.Name != "" }
 
-func (r *RevokedFilter) ageKey() string {
-	return string(binary.BigEndian.AppendUint64(nil, uint64(r.At))) + r.Holder.key()
+func (r *RevokedFilter) ageKey() string { return agePrefix(r.At) + r.Holder.key() }
+
+func agePrefix(at token.Instant) string {
+	return string(binary.BigEndian.AppendUint64(nil, uint64(at)))
 }
 
 // isUnknownToHolders reports the conditions that count in favour of a match in the filter of a holder.
@@ -73,15 +80,16 @@ func isUnknownToHolders(c *filter.Condition) bool {
 
 func (t *revokedFilters) of(h batchHolder) []*RevokedFilter { return ordered.At(t.byHolder, h.key()) }
 
-func (t *revokedFilters) hasOrphaned() (found bool) {
-	ordered.From(t.byHolder, orphanedPrefix, func(string, []*RevokedFilter) bool {
-		found = true
+// hasKeys reports whether a key of byHolder starts with prefix.
+func (t *revokedFilters) hasKeys(prefix string) (found bool) {
+	ordered.From(t.byHolder, prefix, func(key string, _ []*RevokedFilter) bool {
+		found = strings.HasPrefix(key, prefix)
 		return false
 	})
 	return found
 }
 
-func (t *revokedFilters) drop(h batchHolder) {
+func (t *revokedFilters) dropHolder(h batchHolder) {
 	if list := t.of(h); list != nil {
 		t.byHolder = ordered.Delete(t.byHolder, h.key())
 		t.byAge = ordered.Delete(t.byAge, list[len(list)-1].ageKey())
@@ -90,7 +98,7 @@ func (t *revokedFilters) drop(h batchHolder) {
 
 func (p *revokedPaths) RemoveToken(h token.Hash) {
 	if ordered.Len(p.filters.byHolder) > 0 {
-		p.filters.drop(batchHolder{Token: h})
+		p.filters.dropHolder(batchHolder{Token: h})
 	}
 }
 
@@ -101,17 +109,12 @@ func (p *revokedPaths) Sweep(m *Machine) {
 		if swept++; swept > lockSweepStep || m.Meta.At < list[len(list)-1].At.Add(revokedpath.Retention) {
 			return
 		}
-		p.filters.drop(h)
+		p.filters.dropHolder(h)
 	}
 }
 
-// Account charges the list of a holder to the namespace of its latest entry. The other tables have fixed
-// bounds, and merge the entries of a team when they are full.
-func (p *revokedPaths) Account(a *Accounting) {
-	Follow(a, at(&p.filters.byHolder), func(_ string, list []*RevokedFilter, weight int) (namespace.ID, int) {
-		return list[len(list)-1].Home, weight
-	})
-}
+// Account charges the filters. The other tables have fixed bounds, and merge the entries of a team when they are full.
+func (p *revokedPaths) Account(a *Accounting) { p.filters.account(a) }
 
 // batchHolders returns the holders that o stands for: its token, and then the IDs of its entity.
 func (ts *Tokens) batchHolders(o *forest.Ownership) []batchHolder {
@@ -210,7 +213,7 @@ func (t *revokedFilters) remove(r *RevokedFilter) {
 	if rest := slices.DeleteFunc(slices.Clone(t.of(r.Holder)), func(e *RevokedFilter) bool { return e == r }); len(rest) > 0 {
 		t.put(rest)
 	} else {
-		t.drop(r.Holder)
+		t.drop(r)
 	}
 }
 
@@ -246,7 +249,7 @@ func (ts *Tokens) holderFilters(login token.Login, parent forest.Ref) iter.Seq[[
 			if !visit(batchHolder{Token: f.Token(ref).Hash()}) {
 				return
 			}
-			if f.Parent(ref) == 0 && table.hasOrphaned() && mayHaveHadParent(f.Token(ref)) {
+			if f.Parent(ref) == 0 && table.hasKeys(orphanedPrefix) && mayHaveHadParent(f.Token(ref)) {
 				visit(batchHolder{Orphaned: f.Token(ref).Makers().Last().ID.String()})
 			}
 		}

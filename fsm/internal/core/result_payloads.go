@@ -108,6 +108,9 @@ type RevocationReport struct {
 	// Certificates counts the certificates that end with the tokens and leases, unless
 	// LeasesUncounted is set.
 	Certificates uint64 `cbor:"11,keyasint,omitempty"`
+	// FiltersMerged reports that the revocation has also ended old batch tokens that do not match, because
+	// it exceeded MaxRevokedFilterCost. Since BatchFilterVersion.
+	FiltersMerged bool `cbor:"12,keyasint,omitempty"`
 }
 
 // MaxReportSample bounds RevocationReport.Sample. A change needs a new ClusterVersion.

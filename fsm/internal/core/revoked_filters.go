@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,12 +17,9 @@ import (
 // that match.
 const BatchFilterVersion = 11
 
-// The bounds of the revoked filters, in units of RevokedFilter.cost. A check of a batch token
-// evaluates those that are younger than the token, of the root namespace and of the token's team.
-const (
-	MaxRevokedFilterCost = 16_384
-	maxTeamFilterCost    = MaxRevokedFilterCost / 8
-)
+// MaxRevokedFilterCost bounds the list of a team or of a value, in units of RevokedFilter.cost. A check of a batch
+// token evaluates the entries that are younger than the token, of the root namespace and of the token's team.
+const MaxRevokedFilterCost = 16_384
 
 // RevokedFilter ends the batch tokens that were issued before Version, and that matched Filter at
 // that moment. Batch tokens are not stored, so each check of one evaluates the filter. The CBOR keys
@@ -39,8 +37,8 @@ type RevokedFilter struct {
 	Owners []selectedName `cbor:"7,keyasint,omitempty"`
 	Eras   []token.Era    `cbor:"8,keyasint,omitempty"`
 
-	// Holder, unless it is zero, limits the entry to the batch tokens of one holder. The memory of such an
-	// entry counts for the namespace Home.
+	// Holder, unless it is zero, limits the entry to the batch tokens of one holder or value. The memory of
+	// such an entry counts for the namespace Home.
 	Holder batchHolder  `cbor:"9,keyasint,omitzero"`
 	Home   namespace.ID `cbor:"10,keyasint,omitempty"`
 	Own    OwnFilter    `cbor:"11,keyasint,omitzero"`
@@ -93,6 +91,7 @@ const revokedFilterBytes, conditionBytes, eraBytes = 640, 320, 16
 
 func (r *RevokedFilter) footprint() int {
 	n := revokedFilterBytes + footprint.Texts(r.Filter, r.Own.Lock.Name, r.Own.Lock.Reason)
+	n += 3 * len(r.Holder.Value) // also in the keys of byHolder and byAge
 	for _, c := range r.bounded.Conditions() {
 		n += conditionBytes + c.PatternBytes()
 	}
@@ -108,6 +107,9 @@ func (r *RevokedFilter) cost() int {
 	n := 1 + r.footprint()/bytesPerUnit
 	for _, f := range append([]*filter.Filter{r.bounded}, r.locks...) {
 		for _, c := range f.Conditions() {
+			if c.Field == filter.NamespaceID && c.Index == 0 {
+				continue // filter.Confine has added it
+			}
 			n++
 			if c.Searches() {
 				n += perSearch
@@ -163,12 +165,15 @@ type revokedFilters struct {
 	byTeam   ordered.Tree[[]*RevokedFilter] // by RevokedFilter.Team
 	byHolder ordered.Tree[[]*RevokedFilter] // by batchHolder.key
 	byAge    ordered.Tree[batchHolder]      // by the ageKey of the last entry of each list in byHolder
+	// lastRootValue is the latest At that an entry of the root namespace in the list of a value has had.
+	lastRootValue token.Instant
 }
 
-// RevokeBatchMatches ends the batch tokens that have been issued and match f.
-func (m *Machine) RevokeBatchMatches(f *filter.Filter) {
+// RevokeBatchMatches ends the batch tokens that have been issued and match f. It reports whether a list has
+// overflowed, which ends older batch tokens that do not match.
+func (m *Machine) RevokeBatchMatches(f *filter.Filter) (overflowed bool) {
 	if !m.Meta.Supports(BatchFilterVersion) || !MayMatchBatchTokens(f, m.Calendar(), m.Meta.At) {
-		return
+		return false
 	}
 	r := m.newRevokedFilter(f)
 	r.Team = m.Namespaces.Table.TeamOf(m.Namespaces.Acting())
@@ -178,17 +183,35 @@ func (m *Machine) RevokeBatchMatches(f *filter.Filter) {
 		}
 	}
 	r.Owners = m.selectNames(append([]*filter.Filter{f}, r.locks...), nil)
-	m.RevokedPaths.filters.add(r)
+	table := &m.RevokedPaths.filters
+	lists := table.chooseValueLists(r)
+	if lists == nil || m.isMemoryFull() {
+		return table.add(r)
+	}
+	for _, h := range lists {
+		entry := *r
+		entry.Holder, entry.Home = h, m.Namespaces.Acting()
+		overflowed = table.add(&entry) || overflowed
+	}
+	return overflowed
 }
 
-// JustRevokedFilter returns the entry that the latest command has added for a filter, or nil.
-func (m *Machine) JustRevokedFilter(text string) *RevokedFilter {
-	for _, list := range ordered.All(m.RevokedPaths.filters.byTeam) {
+// JustRevokedFilters returns the entries that the latest command has added for an administrator's filter.
+func (m *Machine) JustRevokedFilters(text string) (found []*RevokedFilter) {
+	table := &m.RevokedPaths.filters
+	lists := ordered.Values(table.byTeam)
+	ordered.From(table.byAge, agePrefix(m.Meta.At), func(_ string, h batchHolder) bool {
+		if h.Value != "" {
+			lists = append(lists, table.of(h))
+		}
+		return true
+	})
+	for _, list := range lists {
 		if newest := list[len(list)-1]; newest.Version == m.StateVersion() && newest.Filter == text {
-			return newest
+			found = append(found, newest)
 		}
 	}
-	return nil
+	return found
 }
 
 // KeepRevokedFilter adds an entry of another state, unless the token of its holder is unknown here.
@@ -198,30 +221,59 @@ func (m *Machine) KeepRevokedFilter(r *RevokedFilter) {
 	}
 }
 
-// listOf returns the list to which r belongs, and the bound of its cost.
-func (t *revokedFilters) listOf(r *RevokedFilter) (list []*RevokedFilter, maxCost int) {
-	switch {
-	case r.Holder != batchHolder{}:
-		return t.of(r.Holder), MaxHolderFilterCost
-	case r.Team != "":
-		return ordered.At(t.byTeam, string(r.Team)), maxTeamFilterCost
+// listOf returns the list to which r belongs.
+func (t *revokedFilters) listOf(r *RevokedFilter) []*RevokedFilter {
+	if r.Holder == (batchHolder{}) {
+		return ordered.At(t.byTeam, string(r.Team))
 	}
-	return ordered.At(t.byTeam, ""), MaxRevokedFilterCost
+	return t.of(r.Holder)
 }
 
 // put stores a list that is not empty.
 func (t *revokedFilters) put(list []*RevokedFilter) {
-	last, bytes := list[len(list)-1], 0
+	bytes := 0
 	for _, r := range list {
 		bytes += r.footprint()
 	}
+	t.drop(list[0])
+	t.insert(list, bytes)
+}
+
+// insert stores a list that is neither empty nor present, with its footprint.
+func (t *revokedFilters) insert(list []*RevokedFilter, bytes int) {
+	last := list[len(list)-1]
 	if last.Holder == (batchHolder{}) {
 		t.byTeam = ordered.Put(t.byTeam, string(last.Team), list, bytes)
 		return
 	}
-	t.drop(last.Holder)
 	t.byHolder = ordered.Put(t.byHolder, last.Holder.key(), list, bytes)
 	t.byAge = ordered.Put(t.byAge, last.ageKey(), last.Holder, 0)
+	if last.Holder.Value != "" && last.Team == "" {
+		t.lastRootValue = max(t.lastRootValue, last.At)
+	}
+}
+
+// drop deletes the list to which r belongs.
+func (t *revokedFilters) drop(r *RevokedFilter) {
+	if r.Holder == (batchHolder{}) {
+		t.byTeam = ordered.Delete(t.byTeam, string(r.Team))
+	} else {
+		t.dropHolder(r.Holder)
+	}
+}
+
+func (t *revokedFilters) footprint() int {
+	return ordered.Weight(t.byTeam) + ordered.Weight(t.byHolder)
+}
+
+// account charges each list to its team, or to the namespace of its latest entry.
+func (t *revokedFilters) account(a *Accounting) {
+	charge := func(_ string, list []*RevokedFilter, weight int) (namespace.ID, int) {
+		last := list[len(list)-1]
+		return cmp.Or(last.Home, last.Team, namespace.Root), weight
+	}
+	Follow(a, at(&t.byTeam), charge)
+	Follow(a, at(&t.byHolder), charge)
 }
 
 // isOutlived reports whether the entry is older than every batch token, or is a lock that has ended.
@@ -240,13 +292,14 @@ func (r *RevokedFilter) repeats(old *RevokedFilter) bool {
 
 // add inserts r, and drops the entries that r repeats or that are outlived. If the list then costs too
 // much, one entry for all tokens replaces its oldest ones. That revives no token, and ends only further
-// tokens that are older than all other entries.
-func (t *revokedFilters) add(r *RevokedFilter) {
-	list, maxCost := t.listOf(r)
-	mergeable := 0 // an administrator's latest entry always stays, but that of a holder only if it fits
+// tokens that are older than all other entries. add reports whether that has happened.
+func (t *revokedFilters) add(r *RevokedFilter) (overflowed bool) {
+	// An administrator's latest entry always stays, but that of a holder only if it fits.
+	list, maxCost, mergeable := t.listOf(r), MaxRevokedFilterCost, -1
 	if r.Holder == (batchHolder{}) {
 		t.byTeam = ordered.DeleteFunc(t.byTeam, func(l []*RevokedFilter) bool { return l[len(l)-1].isOutlived(r.At) })
-		mergeable = -1
+	} else if r.Holder.Value == "" {
+		maxCost, mergeable = MaxHolderFilterCost, 0
 	}
 	list = slices.DeleteFunc(slices.Clone(list), func(old *RevokedFilter) bool { return old.isOutlived(r.At) || r.repeats(old) })
 	list = slices.Insert(list, len(list)-len(youngerThan(list, r.Version)), r)
@@ -260,9 +313,11 @@ func (t *revokedFilters) add(r *RevokedFilter) {
 		excess -= list[merged].cost()
 	}
 	if merged > 0 {
+		overflowed = list[merged-1].Filter != ""
 		list = slices.Replace(list, 0, merged, list[merged-1].forAllTokens())
 	}
 	t.put(list)
+	return overflowed
 }
 
 // restore adds the next row of a snapshot.
@@ -270,11 +325,14 @@ func (t *revokedFilters) restore(r RevokedFilter) error {
 	if err := r.parse(); err != nil {
 		return fmt.Errorf("revoked filter %q: %w", r.Filter, err)
 	}
-	list, _ := t.listOf(&r)
+	list := t.listOf(&r)
 	if len(youngerThan(list, r.Version)) > 0 {
 		return fmt.Errorf("revoked filter %q out of order", r.Filter)
 	}
-	t.put(append(list, &r))
+	before := t.footprint()
+	t.drop(&r)
+	ofList := before - t.footprint() // a sum over the list for each row would be quadratic
+	t.insert(append(list, &r), ofList+r.footprint())
 	return nil
 }
 
@@ -303,12 +361,15 @@ func (m *Machine) batchMatchedFilter(b *BatchToken, now token.Instant) bool {
 		return false
 	}
 	ofHolders, fits := m.Tokens.holderFiltersOf(b)
-	if !fits {
+	if !fits || m.Tokens.batchMatchedValue(b, "", now) {
 		return true
 	}
 	ofRoot := youngerThan(ordered.At(table.byTeam, ""), b.Issued)
 	var ofTeam []*RevokedFilter
 	if team := m.Namespaces.Table.TeamOf(namespace.Of(b.Path)); team != "" {
+		if m.Tokens.batchMatchedValue(b, team, now) {
+			return true
+		}
 		ofTeam = youngerThan(ordered.At(table.byTeam, string(team)), b.Issued)
 	}
 	if len(ofRoot) == 0 && len(ofTeam) == 0 && len(ofHolders) == 0 {

@@ -42,7 +42,7 @@ func (ts *Tokens) filtersForOrphans(ref forest.Ref) (copies []*RevokedFilter) {
 					c.Lost = append(c.Lost, a)
 				}
 			}
-			followsTree := !r.Holder.Token.IsZero() || r.Holder.Orphaned != ""
+			followsTree := !r.Holder.Token.IsZero() || r.Holder.Orphaned != "" || strings.HasPrefix(r.Holder.Value, ancestorLists)
 			if r.isOutlived(ts.Meta.At) || (!followsTree && len(c.Lost) == 0) {
 				continue
 			}
@@ -56,10 +56,10 @@ func (ts *Tokens) filtersForOrphans(ref forest.Ref) (copies []*RevokedFilter) {
 	return copies
 }
 
-// filtersAbove returns the lists of all teams, and those of the holders of a token.
+// filtersAbove returns the lists of all teams, and those of the holders and ancestors of a token.
 func (ts *Tokens) filtersAbove(ref forest.Ref) [][]*RevokedFilter {
-	ofTeams := ordered.Values(ts.machine.RevokedPaths.filters.byTeam)
-	return slices.AppendSeq(ofTeams, ts.holderFilters(ts.Forest.Token(ref).Login(), ref))
+	lists := append(ordered.Values(ts.machine.RevokedPaths.filters.byTeam), ts.listsOfAncestors(ref)...)
+	return slices.AppendSeq(lists, ts.holderFilters(ts.Forest.Token(ref).Login(), ref))
 }
 
 // namedAncestors returns the values of the conditions on ancestors, or only of the negated ones.

@@ -3,7 +3,6 @@ package core
 import (
 	"slices"
 
-	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
 
@@ -40,7 +39,7 @@ func (p *revokedPaths) Check(m *Machine) error { return p.Table.Check(m.StateVer
 
 func (p *revokedPaths) Memory() []MemoryCount {
 	return CountedAs("revoked_paths", func() int {
-		return p.Footprint() + ordered.Weight(p.filters.byTeam) + ordered.Weight(p.filters.byHolder)
+		return p.Footprint() + p.filters.footprint()
 	})
 }
 

@@ -383,9 +383,11 @@ func (rw *Rewind) KeepFilter(text string, d filter.Dialect) {
 	// The proposer has confined the filter by the ID of the namespace of its request.
 	inPast := strings.ReplaceAll(text, string(rw.reach), string(rw.pastNamespace(rw.reach)))
 	rw.EndTrees(LaterRevocation, "filter "+text, append(refs, rw.MatchRevived(inPast, d)...)...)
-	if r := rw.History.JustRevokedFilter(text); r != nil { // it counts even without a service token
+	if entries := rw.History.JustRevokedFilters(text); entries != nil { // they count even without a service token
 		if rw.Record(LaterRevocation, "filter "+text); !rw.Step.Undone {
-			rw.Past.KeepRevokedFilter(r)
+			for _, r := range entries {
+				rw.Past.KeepRevokedFilter(r)
+			}
 		}
 	}
 }

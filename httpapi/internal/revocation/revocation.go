@@ -177,6 +177,11 @@ func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryR
 		rq.Warn("your own token is among these tokens")
 	}
 	WarnOfRootTokens(rq, r.RootTokens)
+	if r.FiltersMerged {
+		rq.Warn("this revocation has also ended old batch tokens that do not match: Grove remembers too many filters, " +
+			`and has merged the oldest. Add 'and type == "service"' to filters that need not end batch tokens, ` +
+			`or select by a value that few filters share, such as meta.user == "amy"`)
+	}
 	if r.Truncated {
 		rq.Warn("by_path and by_policy show only the most frequent names")
 	}

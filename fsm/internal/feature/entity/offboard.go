@@ -50,7 +50,10 @@ func (c *Offboard) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.Refuse(core.Invalid, refusal.EntityNotFound, c.Entity)
 	}
 	revocation := search.RevokeByFilter{Filter: OwnerFilter(id), Expect: c.Expect, Dialect: m.FilterDialect()}
-	r := revocation.Revoke(m, x, func(*filter.Filter) { m.RecordOffboarding(id, &e) })
+	r := revocation.Revoke(m, x, func(*filter.Filter) bool {
+		m.RecordOffboarding(id, &e)
+		return false
+	})
 	if r.Code != 0 {
 		return r
 	}

@@ -42,8 +42,9 @@ func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	return c.Revoke(m, x, m.RevokeBatchMatches)
 }
 
-// Revoke is Apply with the function that ends the batch tokens, which runs only on success.
-func (c *RevokeByFilter) Revoke(m *core.Machine, x *core.ApplyContext, endBatchTokens func(*filter.Filter)) core.Result {
+// Revoke is Apply with the function that ends the batch tokens, which runs only on success. Its result
+// becomes RevocationReport.FiltersMerged.
+func (c *RevokeByFilter) Revoke(m *core.Machine, x *core.ApplyContext, endBatchTokens func(*filter.Filter) bool) core.Result {
 	if c.Dialect > m.FilterDialect() {
 		return core.Refuse(core.Invalid, refusal.FilterDialectUnsupported, core.DialectVersion)
 	}
@@ -68,7 +69,7 @@ func (c *RevokeByFilter) Revoke(m *core.Machine, x *core.ApplyContext, endBatchT
 		report.Certificates = s.countCertificates(revoked, &RevocationTargets{})
 	}
 	m.Tokens.Forest.SetRevocations().Add(revoked)
-	endBatchTokens(f)
+	report.FiltersMerged = endBatchTokens(f)
 	recent := core.RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, Bounded: f.Bounded()}
 	m.Tokens.RevokeUsedUp(recent)
 	m.Dedup.DropUsedUp(recent.Bounded)
