@@ -44,8 +44,8 @@ func TestRevocationsByValueEndNoOtherBatchToken(t *testing.T) {
 		b.UpgradeCluster()
 		b.MustApply(fsmtest.NewNamespace(1))
 		first, innocent := batchOfUser(b, home, "u0"), batchOfUser(b, home, "innocent")
-		for i := range core.MaxRevokedFilterCost / 2 {
-			if revokeIn(b, home, fmt.Sprintf(`meta.team == "a" and meta.user == "u%d"`, i)) {
+		for i := range core.MaxRevokedFilterCost / 16 { // a search counts 17 times, so one list would overflow
+			if revokeIn(b, home, fmt.Sprintf(`meta.team == "a" and meta.user == "u%d" and path contains "ci"`, i)) {
 				t.Fatalf("revocation %d in %s has merged filters", i, home)
 			}
 		}
