@@ -2,6 +2,7 @@ package searchapi_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -77,6 +78,24 @@ func TestLockOfBatchTokensEndsLikeOtherLocks(t *testing.T) {
 		lift()
 		f.wantStatus(200, "job-a")
 	}
+}
+
+func TestHolderLearnsOfBatchTokensThatItsFilterCannotSpare(t *testing.T) {
+	t.Parallel()
+	f := newFamily(t)
+	f.addBatches("job")
+	for _, text := range []string{`locked == true`, `group == "ops"`} {
+		f.Post(f.id["job"], ownRevoke, obj{"filter": text}).Refused(400, `add type == "service"`)
+		f.Post(f.id["job"], ownRevoke, obj{"filter": text + ` and type == "service"`}).Want(200)
+	}
+	for i, warning := 0, ""; !strings.Contains(warning, "also ended old batch tokens"); i++ {
+		if f.wantStatus(200, "job-a"); f.Failed() {
+			t.Fatalf("filter %d has ended an unrelated batch token without a warning", i)
+		}
+		answer := f.Post(f.id["job"], ownRevoke, obj{"filter": fmt.Sprintf(`meta.job matches "^x%d"`, i)}).Want(200)
+		warning = strings.Join(answer.Header.Values("X-Grove-Warning"), " ") + answer.Raw
+	}
+	f.wantStatus(403, "job-a")
 }
 
 func TestOrphaningRevivesNoBatchToken(t *testing.T) {

@@ -67,6 +67,10 @@ func filterForBatchTokens(rq *request.Context) (*filter.Filter, error) {
 		return nil, err
 	}
 	if rq.Node.SupportsVersion(fsm.BatchFilterVersion) {
+		if f.Uses(filter.Locked) || f.Uses(filter.Group) {
+			return nil, apierror.BadRequest("a holder's filter cannot select batch tokens by locked or group, so " +
+				`nothing was changed: add type == "service"`)
+		}
 		if _, err := filter.ParseCheap(f.String()); err != nil {
 			return nil, apierror.BadRequest(`%v; or add type == "service", which spares batch tokens and allows it`, err)
 		}
@@ -163,15 +167,16 @@ func commitOwn(rq *request.Context, rs *wire.Response, c fsm.Command) (*wire.Res
 		}
 		c = &fsm.UseToken{Caller: rq.CommandCaller()} // only stores the response for a retry
 	}
-	if rq.Idempotency == nil && rq.Meter().CheckLeaseQuotas() != nil {
-		// A full quota has no room for a wrapping token. That may fail the response, but not the effect.
-		r, err := rq.Propose(c)
-		return rs, r, err
-	}
-	rs, err := rq.Responder().Prerender(rs)
-	if err != nil {
-		return nil, fsm.Result{}, err
+	// A full quota has no room for a wrapping token. That may fail the response, but not the effect.
+	if rq.Idempotency != nil || rq.Meter().CheckLeaseQuotas() == nil {
+		var err error
+		if rs, err = rq.Responder().Prerender(rs); err != nil {
+			return nil, fsm.Result{}, err
+		}
 	}
 	r, err := rq.Propose(c)
+	if report, failure := r.RevocationReport(); failure == nil && report.FiltersMerged {
+		rq.Advise(revocation.MergedFiltersWarning)
+	}
 	return rs, r, err
 }

@@ -248,7 +248,7 @@ func printReport(p *output.Printer, a *client.Response, withTables bool) error {
 		if r.DryRun {
 			summary = output.Line{Text: "Would revoke " + effect, Style: output.Bold}
 		} else if r.Tokens == 0 {
-			summary.Text = "No token matches among the stored ones. Matching batch tokens end without being counted."
+			summary.Text = "No token matches among the stored ones, which exclude batch tokens"
 		}
 		if !withTables {
 			return p.Lines(summary)

@@ -129,15 +129,18 @@ func (ts *Tokens) batchHolders(o *forest.Ownership) []batchHolder {
 }
 
 // StopOwnBatchTokens ends the batch tokens of a holder that have been issued and match a filter, or suspends them
-// if lock is not nil. It never fails: without room for the filter, it ends all earlier batch tokens of the holder.
-func (m *Machine) StopOwnBatchTokens(o *forest.Ownership, text string, below token.Accessor, lock *HolderLock) {
+// if lock is not nil. It never fails: without room for the filter, it ends old batch tokens of the holder that do not
+// match, and reports that.
+func (m *Machine) StopOwnBatchTokens(
+	o *forest.Ownership, text string, below token.Accessor, lock *HolderLock,
+) (overflowed bool) {
 	holders := m.Tokens.batchHolders(o)
 	if text == "" || holders == nil || len(below) > MaxAccessor || !m.Meta.Supports(BatchFilterVersion) {
-		return
+		return false
 	}
 	f, err := filter.ParseCheap(text) // the proposer has refused a costly filter that can match a batch token
 	if err != nil || !MayMatchBatchTokens(f, m.Calendar(), m.Meta.At) {
-		return
+		return false
 	}
 	r := m.newRevokedFilter(f)
 	r.Home, r.Own = namespace.Of(m.Tokens.Forest.Token(o.Holder).Path()), OwnFilter{ByHolder: true, Below: below}
@@ -151,6 +154,7 @@ func (m *Machine) StopOwnBatchTokens(o *forest.Ownership, text string, below tok
 		r.Own.Lock = lock.asLock()
 	} else if m.isMemoryFull() { // a lock has passed the budget as growth
 		r = r.forAllTokens()
+		overflowed = true
 	}
 	if len(holders) > 1 {
 		holders = holders[1:] // all descendants of a login have its entity
@@ -158,8 +162,9 @@ func (m *Machine) StopOwnBatchTokens(o *forest.Ownership, text string, below tok
 	for _, h := range holders {
 		entry := *r
 		entry.Holder = h
-		m.RevokedPaths.filters.add(&entry)
+		overflowed = m.RevokedPaths.filters.add(&entry) || overflowed
 	}
+	return overflowed
 }
 
 // isMemoryFull reports whether the cluster or the acting namespace has reached its limit of memory.

@@ -28,7 +28,8 @@ func RevocationResult(report *RevocationReport) Result {
 	return Result{Count: report.Matched, Report: string(encoded)}
 }
 
-// RevocationReport decodes the report of an applied RevokeByFilter or Offboard.
+// RevocationReport decodes the report of an applied RevokeByFilter or Offboard. A holder's revocation
+// or lock has one only with FiltersMerged.
 func (r *Result) RevocationReport() (report RevocationReport, err error) {
 	err = DecMode.Unmarshal([]byte(r.Report), &report)
 	return report, err

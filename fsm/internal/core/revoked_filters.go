@@ -44,6 +44,8 @@ type RevokedFilter struct {
 	Own    OwnFilter    `cbor:"11,keyasint,omitzero"`
 	// Lost are the named ancestors that the tokens have lost through a RevokeOrphan. They still count.
 	Lost []token.Accessor `cbor:"12,keyasint,omitempty"`
+	// Digests, sorted by their field Digest, select the tokens in place of Filter; see withDigests.
+	Digests []valueDigest `cbor:"13,keyasint,omitempty"`
 
 	bounded  *filter.Filter   `cbor:"-"`
 	locks    []*filter.Filter `cbor:"-"`
@@ -98,17 +100,20 @@ func (r *RevokedFilter) footprint() int {
 	for _, name := range r.Owners {
 		n += footprint.Texts(name.Key) + footprint.Lists(name.Entities, name.Pinnable, name.Mounts)
 	}
-	return n + len(r.Locks)*lockBytes + len(r.Eras)*eraBytes
+	return n + len(r.Locks)*lockBytes + len(r.Eras)*eraBytes + len(r.Digests)*digestBytes
 }
 
 // cost counts the conditions, and adds to them for searches in texts and for memory.
 func (r *RevokedFilter) cost() int {
 	const perSearch, bytesPerUnit = 16, 2048
+	if r.Digests != nil {
+		return perSearch
+	}
 	n := 1 + r.footprint()/bytesPerUnit
 	for _, f := range append([]*filter.Filter{r.bounded}, r.locks...) {
 		for _, c := range f.Conditions() {
-			if c.Field == filter.NamespaceID && c.Index == 0 {
-				continue // filter.Confine has added it
+			if confinesToNamespace(c) {
+				continue
 			}
 			n++
 			if c.Searches() {
@@ -117,6 +122,11 @@ func (r *RevokedFilter) cost() int {
 		}
 	}
 	return n
+}
+
+// confinesToNamespace reports whether filter.Confine has added c.
+func confinesToNamespace(c *filter.Condition) bool {
+	return c.Field == filter.NamespaceID && c.Index == 0
 }
 
 // matches reports whether a token matched at the moment of the revocation. It changes a copy of the
@@ -283,7 +293,7 @@ func (r *RevokedFilter) isOutlived(now token.Instant) bool {
 
 // repeats reports whether r ends all tokens that the earlier entry old concerns.
 func (r *RevokedFilter) repeats(old *RevokedFilter) bool {
-	if r.isLock() || r.Version.Before(old.Version) {
+	if r.isLock() || r.Digests != nil || r.Version.Before(old.Version) {
 		return false
 	}
 	isSame := old.Filter == r.Filter && old.Dialect == r.Dialect && old.Own.Below == r.Own.Below
@@ -302,22 +312,33 @@ func (t *revokedFilters) add(r *RevokedFilter) (overflowed bool) {
 		maxCost, mergeable = MaxHolderFilterCost, 0
 	}
 	list = slices.DeleteFunc(slices.Clone(list), func(old *RevokedFilter) bool { return old.isOutlived(r.At) || r.repeats(old) })
-	list = slices.Insert(list, len(list)-len(youngerThan(list, r.Version)), r)
+	list = insertByVersion(list, r)
+	if maxCost == MaxHolderFilterCost && costOf(list) > maxCost {
+		list, overflowed = withDigests(list)
+	}
 	mergeable += len(list)
 
-	excess, merged := -maxCost, 0
-	for _, e := range list {
-		excess += e.cost()
-	}
+	excess, merged := costOf(list)-maxCost, 0
 	for ; excess > 0 && merged < mergeable; merged++ {
 		excess -= list[merged].cost()
 	}
 	if merged > 0 {
-		overflowed = list[merged-1].Filter != ""
+		overflowed = overflowed || list[merged-1].Filter != "" || list[merged-1].Digests != nil
 		list = slices.Replace(list, 0, merged, list[merged-1].forAllTokens())
 	}
 	t.put(list)
 	return overflowed
+}
+
+func insertByVersion(list []*RevokedFilter, r *RevokedFilter) []*RevokedFilter {
+	return slices.Insert(list, len(list)-len(youngerThan(list, r.Version)), r)
+}
+
+func costOf(list []*RevokedFilter) (n int) {
+	for _, r := range list {
+		n += r.cost()
+	}
+	return n
 }
 
 // restore adds the next row of a snapshot.
@@ -385,5 +406,10 @@ func (ts *Tokens) batchMatcher(b *BatchToken, now token.Instant) func(*RevokedFi
 	rec := ts.batchRecord(b, token.Hash{})
 	rec.Login.Issuers = b.Login.Issuers // those of the parent change when another holder rotates its key
 	t, scratch := ts.Detach(&rec, b.Parent, now), new(filter.Token)
-	return func(r *RevokedFilter) bool { return r.matches(t, scratch) }
+	return func(r *RevokedFilter) bool {
+		if r.Digests != nil {
+			return r.hasDigestOf(b)
+		}
+		return r.matches(t, scratch)
+	}
 }

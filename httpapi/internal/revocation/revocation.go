@@ -126,6 +126,11 @@ func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response,
 	return wire.System(data), nil
 }
 
+// MergedFiltersWarning tells of fsm.RevocationReport.FiltersMerged.
+const MergedFiltersWarning = "this request has also ended old batch tokens that do not match: Grove remembers too many " +
+	`filters, and has merged the oldest. Add 'and type == "service"' to filters that need not end batch tokens, ` +
+	`or select by one value that few filters share, such as meta.user == "amy"`
+
 // OnlyBatchTokensWarning tells that a dry run without matches may still have an effect. The command line reads it.
 const OnlyBatchTokensWarning = "no service token matches, but matching batch tokens would end, which are not stored and not counted"
 
@@ -178,9 +183,7 @@ func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryR
 	}
 	WarnOfRootTokens(rq, r.RootTokens)
 	if r.FiltersMerged {
-		rq.Warn("this revocation has also ended old batch tokens that do not match: Grove remembers too many filters, " +
-			`and has merged the oldest. Add 'and type == "service"' to filters that need not end batch tokens, ` +
-			`or select by a value that few filters share, such as meta.user == "amy"`)
+		rq.Warn(MergedFiltersWarning)
 	}
 	if r.Truncated {
 		rq.Warn("by_path and by_policy show only the most frequent names")

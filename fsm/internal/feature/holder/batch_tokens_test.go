@@ -71,7 +71,8 @@ func TestFiltersOfAHolderAreBoundedAndGoWithIt(t *testing.T) {
 	var recent *core.BatchToken
 	for i := range core.MaxHolderFilterCost {
 		recent = batchChild(b, caller, "b")
-		revokeJob(b, caller, fmt.Sprint(i))
+		selection := &holder.OwnSelection{Filter: fmt.Sprintf(`meta.job == "%d" or meta.job == "x"`, i)}
+		b.MustApply(&holder.RevokeOwn{Caller: b.As(caller), Selection: selection})
 	}
 	wantBatchWorks(b, false, match, oldest)
 	wantBatchWorks(b, true, recent, foreign)
@@ -83,6 +84,47 @@ func TestFiltersOfAHolderAreBoundedAndGoWithIt(t *testing.T) {
 	if after := b.M.MemoryUsed(); after > before {
 		t.Errorf("%d bytes are used without the holder, want at most %d", after, before)
 	}
+}
+
+// TestCleanUpAfterEachJobEndsOnlyItsBatchTokens fills the list of a holder several times, and then all its digests.
+func TestCleanUpAfterEachJobEndsOnlyItsBatchTokens(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	caller := b.CreateToken(b.Root, nil)
+	child := b.CreateToken(caller, nil)
+	unrelated, locked := batchChild(b, child, "other"), batchChild(b, child, "paused")
+	b.MustApply(&holder.LockOwn{Caller: b.As(caller), Name: "l", Filter: `meta.job == "paused"`})
+	var revoked, later []*core.BatchToken
+	cleanUp := func(jobs int) (overflows int) {
+		for range jobs {
+			job := fmt.Sprint(len(revoked))
+			revoked = append(revoked, batchChild(b, child, job))
+			selection := &holder.OwnSelection{Filter: fmt.Sprintf("meta.job == %q", job)}
+			if b.ApplyEntry(&holder.RevokeOwn{Caller: b.As(caller), Selection: selection})[0].Report != "" {
+				overflows++
+			}
+			later = append(later, batchChild(b, child, job))
+		}
+		return overflows
+	}
+	if overflows := cleanUp(2 * core.MaxHolderFilterCost); overflows != 0 {
+		t.Errorf("got %d overflows, want none", overflows)
+	}
+	b.SnapshotAndRestore()
+	b.MustApply(&holder.UnlockOwn{Caller: b.As(caller), Name: "l"})
+	wantBatchWorks(b, false, revoked...)
+	wantBatchWorks(b, true, append(later, unrelated, locked)...)
+
+	if !testing.Short() {
+		if overflows := cleanUp(core.MaxHolderDigests); overflows != 1 {
+			t.Errorf("got %d overflows beyond the bound of the digests, want 1", overflows)
+		}
+		wantBatchWorks(b, false, unrelated)
+	}
+	b.MustApply(&core.RevokeOrphan{Target: core.Target{Token: caller}})
+	for i := len(revoked) - 1; i >= 0; i -= 37 {
+		wantBatchWorks(b, false, revoked[i])
+	}
+	wantBatchWorks(b, true, later[len(later)-core.MaxHolderFilterCost:]...)
 }
 
 func TestRewindKeepsBatchTokensOfAHolderStopped(t *testing.T) {

@@ -88,8 +88,8 @@ func (c *LockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	}
 	ts.Forest.HintLock(targets, covered)
 	ts.LiftBatchLocks(o, c.Name)
-	m.StopOwnBatchTokens(o, c.Filter, c.Below, &lock)
-	return core.Result{Count: uint64(len(targets))}
+	overflowed := m.StopOwnBatchTokens(o, c.Filter, c.Below, &lock)
+	return resultOf(targets, overflowed)
 }
 
 // roomForLock returns the lock that a new one on r displaces, if r has no room without ended. Only

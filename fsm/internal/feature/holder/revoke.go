@@ -1,6 +1,7 @@
 package holder
 
 import (
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -55,14 +56,24 @@ func (c *RevokeOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	targets := x.ResolveOwnTokens(owned, c.Targets...)
 	// scope: these tokens have ended, and only those of the caller lose their answers.
 	m.Dedup.DropOwnUsedUp(ts.OwnershipOf(x.Caller, c.Entity), c.UsedUp)
+	var overflowed bool
 	if s := c.Selection; s != nil {
-		m.StopOwnBatchTokens(ts.OwnershipOf(x.Caller, c.Entity), s.Filter, s.Below, nil)
+		overflowed = m.StopOwnBatchTokens(ts.OwnershipOf(x.Caller, c.Entity), s.Filter, s.Below, nil)
 	}
 	for _, r := range targets {
 		m.RevokeTree(r, causeHolder)
 	}
 	ts.HolderRevocations += uint64(len(targets))
-	return core.Result{Count: uint64(len(targets))}
+	return resultOf(targets, overflowed)
+}
+
+// resultOf has a report only if the command has ended batch tokens that do not match.
+func resultOf(targets []forest.Ref, overflowed bool) core.Result {
+	count := uint64(len(targets))
+	if overflowed {
+		return core.RevocationResult(&core.RevocationReport{Matched: count, FiltersMerged: true})
+	}
+	return core.Result{Count: count}
 }
 
 func (c *RevokeOwn) GoingBack(*core.Machine) core.Outcome {
