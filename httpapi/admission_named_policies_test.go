@@ -190,6 +190,18 @@ func TestAdmissionOfOtherNames(t *testing.T) {
 	s.wantRights(member, "own")
 }
 
+// TestOrphanOfANamedTokenKeepsTheDeniesOfItsGroups: the orphan has no entity, so only its ceiling carries them.
+func TestOrphanOfANamedTokenKeepsTheDeniesOfItsGroups(t *testing.T) {
+	t.Parallel()
+	s := newNamedPoliciesServer(t, fsm.ClusterVersion)
+	named := s.create(s.login, "create", obj{"policies": arr{"own"}})
+	for _, kind := range []string{"service", "batch"} {
+		orphan := s.create(named, "create-orphan", obj{"type": kind})
+		s.wantRights(orphan, "own")
+		s.wantAtAllDoors(orphan, "own/guarded", false)
+	}
+}
+
 // TestNamedPoliciesAllowNoTakeover: a token does not regain the rights of its groups by rotating one that has them.
 func TestNamedPoliciesAllowNoTakeover(t *testing.T) {
 	t.Parallel()

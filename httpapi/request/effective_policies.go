@@ -40,7 +40,10 @@ func (n *Node) unscopedPolicies(v fsm.ScopeView, rec *token.Record) (names, with
 	if !rec.Login.NamedOnly {
 		return names, withheld
 	}
-	_, withheld = splitByScope(n.PolicyUnion(names, withheld), rec.Policies)
+	withheld = n.PolicyUnion(names, withheld)
+	if len(rec.Policies) > 0 { // the record of a creator has none, and an empty scope would withhold nothing
+		_, withheld = splitByScope(withheld, rec.Policies)
+	}
 	return rec.Policies, withheld
 }
 

@@ -56,6 +56,7 @@ type treeToken struct {
 	derives  bool // it has its policies from its creator
 	policies []string
 	entity   string
+	named    bool // its entity grants it nothing, because a request has named policies
 	rules    []treeRule
 	batch    bool
 }
@@ -168,6 +169,11 @@ func (w *treeWorld) createChild(creator *treeToken, way string) *treeToken {
 	if body["policies"] = n.policies; n.batch {
 		body["type"] = "batch"
 	}
+	n.named = true
+	if n.derives && route == "auth/token/create" && w.r.IntN(3) == 0 {
+		delete(body, "policies")
+		n.policies, n.named = creator.policies, creator.named
+	}
 	if w.r.IntN(3) == 0 {
 		n.rules = w.randomRules()
 		addInlineRules(body, n.rules)
@@ -180,6 +186,7 @@ func (w *treeWorld) createChild(creator *treeToken, way string) *treeToken {
 	}
 	if n.id = rs.Want(200).Text("auth.client_token"); way == "alias" {
 		n.entity = rs.Text("auth.entity_id")
+		n.named = creator.named && n.entity == creator.entity
 	}
 	return n
 }
@@ -203,11 +210,19 @@ func addInlineRules(body apitest.Obj, rules []treeRule) {
 	}
 }
 
-// policiesAllow evaluates the policies of one token: the most specific pattern decides.
+// policiesAllow evaluates the policies of one token. Those of its entity can only restrict a named one.
 func (w *treeWorld) policiesAllow(n *treeToken, right, name string) bool {
+	if n.named && !w.listAllows(n.policies, right, name) {
+		return false
+	}
+	return w.listAllows(slices.Concat(n.policies, w.entities[n.entity]), right, name)
+}
+
+// listAllows evaluates a list of policies: the most specific pattern decides.
+func (w *treeWorld) listAllows(policies []string, right, name string) bool {
 	rank := func(pattern string) int { return 2*len(pattern) - strings.Count(pattern, "*") }
 	best, rights := 0, ""
-	for _, policy := range slices.Concat(n.policies, w.entities[n.entity]) {
+	for _, policy := range policies {
 		for _, rule := range w.policies[policy] {
 			if rule.matches(name) && rank(rule.pattern) > best {
 				best, rights = rank(rule.pattern), ""
