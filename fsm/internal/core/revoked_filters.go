@@ -112,8 +112,8 @@ func (r *RevokedFilter) cost() int {
 	n := 1 + r.footprint()/bytesPerUnit
 	for _, f := range append([]*filter.Filter{r.bounded}, r.locks...) {
 		for _, c := range f.Conditions() {
-			if confinesToNamespace(c) {
-				continue
+			if c.Field == filter.NamespaceID {
+				continue // filter.Confine adds one to each filter of a team
 			}
 			n++
 			if c.Searches() {
@@ -122,11 +122,6 @@ func (r *RevokedFilter) cost() int {
 		}
 	}
 	return n
-}
-
-// confinesToNamespace reports whether filter.Confine has added c.
-func confinesToNamespace(c *filter.Condition) bool {
-	return c.Field == filter.NamespaceID && c.Index == 0
 }
 
 // matches reports whether a token matched at the moment of the revocation. It changes a copy of the
@@ -408,7 +403,7 @@ func (ts *Tokens) batchMatcher(b *BatchToken, now token.Instant) func(*RevokedFi
 	t, scratch := ts.Detach(&rec, b.Parent, now), new(filter.Token)
 	return func(r *RevokedFilter) bool {
 		if r.Digests != nil {
-			return r.hasDigestOf(b)
+			return r.hasDigestOf(b, rec.FromLogin())
 		}
 		return r.matches(t, scratch)
 	}

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/internal/unicode15"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
@@ -23,8 +25,12 @@ type valueDigest struct {
 	Version revokedpath.Version `cbor:"2,keyasint"`
 }
 
-func digestOf(value batchHolder) uint64 {
-	sum := sha256.Sum256([]byte(value.Value))
+// digestOf hashes a field of a token in a namespace. A folded value stands for all its spellings.
+func digestOf(home namespace.ID, field, value string, folded bool) uint64 {
+	if folded {
+		value = unicode15.ToLower(value)
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %t %d %s%s", home, folded, len(field), field, value))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
@@ -33,17 +39,26 @@ func (r *RevokedFilter) asDigests() []valueDigest {
 	if r.Filter == "" {
 		return r.Digests
 	}
-	conditions := slices.DeleteFunc(slices.Clone(r.bounded.Conditions()), confinesToNamespace)
-	if len(conditions) != 1 || r.isLock() || r.Own.Below != "" || r.Team != "" {
+	conditions := r.bounded.Required()
+	if len(conditions) != len(r.bounded.Conditions()) || r.isLock() || r.Own.Below != "" {
 		return nil
+	}
+	home := namespace.Root // a name without a condition on the namespace selects only there
+	if first := conditions[0]; len(conditions) == 2 && first.Field == filter.NamespaceID && first.Operator == filter.Equal {
+		home, conditions = namespace.ID(first.Value), conditions[1:] // as filter.Confine writes it
 	}
 	c := conditions[0]
-	isSealedInToken := slices.Contains([]filter.Field{filter.MetaValue, filter.DisplayName, filter.Role, filter.Path}, c.Field)
-	lists := r.listsRequiredBy(c)
-	if !isSealedInToken || lists == nil || !slices.Contains(r.bounded.Required(), c) {
+	field := map[filter.Field]string{
+		filter.MetaValue: metaField + c.Key, filter.DisplayName: displayNameField, filter.Role: roleField,
+	}[c.Field]
+	if len(conditions) != 1 || field == "" || c.Operator != filter.Equal || c.Value == "" {
 		return nil
 	}
-	return []valueDigest{{digestOf(lists[0]), r.Version}}
+	digests := []valueDigest{{digestOf(home, field, c.Value, false), r.Version}}
+	if c.MatchesIfLogin(c.Value) {
+		digests = append(digests, valueDigest{digestOf(home, field, c.Value, true), r.Version})
+	}
+	return digests
 }
 
 // withDigests replaces the entries of a holder's list that digests can stand for. Of too many digests, an entry
@@ -81,16 +96,21 @@ func withDigests(list []*RevokedFilter) (short []*RevokedFilter, overflowed bool
 }
 
 // hasDigestOf reports whether r has the digest of a value of b, from after the issue of b.
-func (r *RevokedFilter) hasDigestOf(b *BatchToken) bool {
-	has := func(field, value string) bool {
-		i, found := slices.BinarySearchFunc(r.Digests, digestOf(valueHolder(field, value, "")),
-			func(d valueDigest, digest uint64) int { return cmp.Compare(d.Digest, digest) })
+func (r *RevokedFilter) hasDigestOf(b *BatchToken, fromLogin bool) bool {
+	hasDigest := func(digest uint64) bool {
+		i, found := slices.BinarySearchFunc(r.Digests, digest, func(d valueDigest, digest uint64) int {
+			return cmp.Compare(d.Digest, digest)
+		})
 		return found && b.Issued.Before(r.Digests[i].Version)
+	}
+	home := namespace.Of(b.Path)
+	has := func(field, value string) bool {
+		return hasDigest(digestOf(home, field, value, false)) || (fromLogin && hasDigest(digestOf(home, field, value, true)))
 	}
 	for key, value := range b.Meta { // order: any match suffices
 		if has(metaField+key, value) {
 			return true
 		}
 	}
-	return has(displayNameField, b.DisplayName) || has(roleField, b.Role) || has(pathField, namespace.NameOf(b.Path))
+	return has(displayNameField, b.DisplayName) || has(roleField, b.Role)
 }

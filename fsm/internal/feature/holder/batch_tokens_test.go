@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -125,6 +127,45 @@ func TestCleanUpAfterEachJobEndsOnlyItsBatchTokens(t *testing.T) {
 		wantBatchWorks(b, false, revoked[i])
 	}
 	wantBatchWorks(b, true, later[len(later)-core.MaxHolderFilterCost:]...)
+}
+
+// TestDigestsEndTheSameTokensAsTheirFilters compares the fate of each token before and after its list is full.
+func TestDigestsEndTheSameTokensAsTheirFilters(t *testing.T) {
+	team := fsmtest.NamespaceID(1)
+	for _, home := range []namespace.ID{namespace.Root, team} {
+		b := fsmtest.NewCurrentFixture(t)
+		b.MustApply(fsmtest.NewNamespace(1))
+		caller := b.CreateToken(b.Root, nil)
+		var tokens []*core.BatchToken
+		for _, in := range []namespace.ID{namespace.Root, team} {
+			for _, name := range []string{"Ab", "ab", "other"} {
+				byJob, byName := batchChild(b, caller, name), batchChild(b, caller, "")
+				byName.DisplayName = name
+				for _, batch := range []*core.BatchToken{byJob, byName} {
+					batch.Path = in.Key(batch.Path)
+					tokens = append(tokens, batch)
+				}
+			}
+		}
+		revoke := func(text string) {
+			b.ApplyEntry(&holder.RevokeOwn{Caller: b.As(caller), Selection: &holder.OwnSelection{Filter: filter.Confine(home, text)}})
+		}
+		revoke(`meta.job == "Ab"`)
+		revoke(`display_name == "Ab"`)
+		fates := map[bool][]*core.BatchToken{}
+		for _, batch := range tokens {
+			alive := b.M.BatchAlive(batch, b.At)
+			fates[alive] = append(fates[alive], batch)
+		}
+		if len(fates[false]) != 2 {
+			t.Errorf("in %s, the filters have ended %d tokens, want 2", home, len(fates[false]))
+		}
+		for i := range core.MaxHolderFilterCost {
+			revoke(fmt.Sprintf(`meta.job == "%d"`, i))
+		}
+		wantBatchWorks(b, true, fates[true]...)
+		wantBatchWorks(b, false, fates[false]...)
+	}
 }
 
 func TestRewindKeepsBatchTokensOfAHolderStopped(t *testing.T) {
