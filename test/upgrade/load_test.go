@@ -120,11 +120,17 @@ func (l *load) awaitRounds(n int64) error {
 // send sends a request to any node. The answer must have one of the statuses.
 func (l *load) send(q request, statuses ...int) grovetest.Response {
 	l.t.Helper()
+	n, release := l.balancer.pick()
+	defer release()
+	return l.sendAt(n, q, statuses...)
+}
+
+// sendAt is send for a node that the balancer has picked.
+func (l *load) sendAt(n *grovetest.Node, q request, statuses ...int) grovetest.Response {
+	l.t.Helper()
 	if l.t.Failed() {
 		return grovetest.Response{}
 	}
-	n, release := l.balancer.pick()
-	defer release()
 	l.requests.Add(1)
 	r, err := q.sendTo(n)
 	if err != nil || !slices.Contains(statuses, r.Status) {

@@ -103,10 +103,24 @@ func missingKeyFilter(team string) string {
 	return fmt.Sprintf(`meta.team == %q and meta.owner == ""`, team)
 }
 
+// lock writes a lock. Below cluster version 4, an upgraded node cannot cover descendants, and names the remedy.
+func (l *load) lock(path string, body fields) {
+	l.t.Helper()
+	n, release := l.balancer.pick()
+	defer release()
+	r := l.sendAt(n, post(path, l.root, body), 200, 400)
+	if r.Status == 400 && strings.Contains(r.Raw, "needs cluster version 4") {
+		body["descendants"] = false
+		l.sendAt(n, post(path, l.root, body), 200)
+	} else if r.Status == 400 {
+		l.t.Errorf("%s at %s: got %s, want a lock", path, describe(n), r.Raw)
+	}
+}
+
 // locks suspends and releases tokens. Some locks stay, and must keep their meaning.
 func locks(l *load, name string, round int) {
 	token, path := l.team(name), "sys/grove/locks/"+name
-	l.write(path, fields{"filter": fmt.Sprintf("meta.team == %q", name), "reason": "upgrade", "ttl": "2h"})
+	l.lock(path, fields{"filter": fmt.Sprintf("meta.team == %q", name), "reason": "upgrade", "ttl": "2h"})
 	l.send(post("auth/token/create", token, fields{}), 403)
 	const every, kept = 10, 20
 	switch {
@@ -168,11 +182,11 @@ func revocationsByFilter(l *load, name string, round int) {
 // lockEscapes sends the requests whose results change with cluster version 11. All nodes must agree on
 // them, whichever version the cluster has.
 func lockEscapes(l *load, name string, _ int) {
-	parent := l.team(name)
-	batch := l.create(parent, fields{"type": "batch", "meta": fields{"batch": name}})
+	batch := l.create(l.team(name), fields{"type": "batch", "meta": fields{"batch": name}})
 	l.write("sys/grove/tokens/revoke", fields{"filter": fmt.Sprintf("meta.batch == %q", name)})
 	l.expectUnchanged("a batch token after a revocation by filter", batch)
 
+	parent := l.team(name)
 	accessor := l.send(get("auth/token/lookup-self", parent), 200).Text("data", "accessor")
 	l.create(parent, fields{})
 	// The key shares no policy with the orphan batch tokens of other workloads, which its join would end.
