@@ -40,7 +40,7 @@ func TestCreateToken(t *testing.T) {
 		{"periodic", obj{"period": "5m", "ttl": "1h", "policies": arr{"default"}}, obj{"lease_duration": 300}, nil},
 		{"period above the TTL", obj{"period": "300s", "ttl": "50s"}, obj{"lease_duration": 300}, nil},
 		{"period above the maximum", obj{"period": "800h", "policies": arr{"default"}}, obj{"lease_duration": 2764800}, []string{`period of "800h" exceeded the effective max_ttl of "768h"; period value is capped accordingly`}},
-		{"unknown fields", obj{"zzz": 1, "aaa": 2, "role_name": "x"}, obj{"orphan": false}, []string{"Endpoint ignored these unrecognized parameters: [aaa role_name zzz]"}},
+		{"unknown fields", obj{"zzz": 1, "aaa": 2, "color": "x"}, obj{"orphan": false}, []string{"Endpoint ignored these unrecognized parameters: [aaa color zzz]"}},
 		{"explicit service", obj{"type": "service"}, obj{"token_type": "service"}, nil},
 		{"chosen ID", obj{"id": "my-own", "ttl": "770h"}, obj{"client_token": "my-own"}, []string{`TTL of "770h" exceeded the effective max_ttl of "768h"; TTL value is capped accordingly`, shaWarning}},
 	} {

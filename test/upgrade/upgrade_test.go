@@ -66,7 +66,18 @@ func TestRollingUpgrade(t *testing.T) {
 
 	c.run(c.current, c.Nodes[0], "operator", "raft", "snapshot", "restore", backup)
 	c.verifyReplicas()
-	c.verifyExpectations(beforeBackup)
+	c.verifyExpectations(afterRestore(beforeBackup))
+}
+
+// afterRestore returns the expectations for a restored backup. Every restore ends the open access requests.
+func afterRestore(atBackup []expectation) []expectation {
+	restored := slices.Clone(atBackup)
+	for i, e := range restored {
+		if e.what == approvedRequest {
+			restored[i] = expectation{what: approvedRequest + " after a restore", read: e.read, status: 404}
+		}
+	}
+	return restored
 }
 
 // cluster is the cluster under test with its load.

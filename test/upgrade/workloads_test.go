@@ -302,6 +302,9 @@ func secrets(l *load, name string, _ int) {
 	l.expect(expectation{what: "the old name of a moved secret", read: get("secret/data/"+name+"/db", l.root), status: 404})
 }
 
+// approvedRequest names the only expectation that a restore changes.
+const approvedRequest = "an approved request"
+
 // approvals takes access requests to each of their states, as soon as the cluster version allows an offer. A release
 // without offers does not know the route.
 func approvals(l *load, name string, _ int) {
@@ -328,7 +331,7 @@ func approvals(l *load, name string, _ int) {
 		l.send(post(approvePath, approver, fields{"id": id, "deny": deny}), 200)
 		return access + "requests/" + id
 	}
-	l.expect(expectation{"an approved request", get(decided(false), requester), 200, map[string]string{"state": "approved"}})
+	l.expect(expectation{approvedRequest, get(decided(false), requester), 200, map[string]string{"state": "approved"}})
 	l.expect(expectation{what: "a denied request", read: post(decided(true)+"/collect", requester, nil), status: 404})
 
 	collect := post(decided(false)+"/collect", requester, nil)
