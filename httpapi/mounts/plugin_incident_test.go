@@ -81,6 +81,9 @@ func TestMountWithAFullListOfIntentsServesAndCounts(t *testing.T) {
 			s.Apply(&fsm.EndPluginCall{Mount: uuid, ID: call.ID, Outcome: fsm.CallLost})
 		}
 	}
+	for _, method := range []string{"early", "late", "other"} {
+		s.Post(rootID, "sys/auth/"+method, obj{"type": "userpass"}).Want(204)
+	}
 	lose(fsm.MaxPluginIntents, "early")
 	lose(3, "late")
 	const total = fsm.MaxPluginIntents + 3

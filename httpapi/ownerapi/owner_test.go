@@ -197,7 +197,8 @@ func TestShowAndOffboard(t *testing.T) {
 
 	path += "/offboard"
 	o.Post(root, path, obj{"dry_run": true}).Is("data.tokens", 3).Is("data.leases", 1).Warns("the entity is not disabled, so its user can log in again")
-	o.Post(root, path, obj{"disabled": true}).Refused(400, `unknown parameter "disabled"`)
+	o.Post(root, path, obj{"disabled": true}).Refused(400, "use disable")
+	o.Post(root, path, obj{"color": "red"}).Refused(400, `unknown parameter "color"`)
 	o.Post(root, path, obj{"disable": true, "expect": 2}).Want(409)
 	o.Post(root, "sys/grove/entities/"+merged+"/offboard", nil).Refused(400, "was merged into "+o.bob)
 	o.Post(root, "sys/grove/entities/"+o.shop+"/offboard", obj{"disable": true}).Refused(400, "none can be disabled")
