@@ -194,7 +194,12 @@ func (s *sampleTrial) startProgram(program string, ready func(output string) boo
 
 // completeServerFile adds what a page leaves out because it stands in every file, or in the environment.
 func completeServerFile(text, clusterKey string) string {
-	text = strings.ReplaceAll(text, `"SUM"`, `"`+strings.Repeat("0", 64)+`"`) // the reader looks up a plugin's checksum
+	if strings.Contains(text, `"SUM"`) { // the reader looks up the checksum of a plugin's image
+		text = strings.ReplaceAll(text, `"SUM"`, `"`+strings.Repeat("0", 64)+`"`)
+		text = withOption(text, "plugin_directory", "/var/lib/grove/plugins")
+		text = withBlock(text, "plugin_auto_download", "= true")
+		text = withBlock(text, "plugin_auto_register", "= true")
+	}
 	if listenerOptions.MatchString(text) {
 		if strings.Contains(text, "client_cert") {
 			text = withOption(text, "x_forwarded_for_authorized_addrs", "10.0.0.5")
