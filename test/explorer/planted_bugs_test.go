@@ -67,7 +67,7 @@ var plantedBugs = []plantedBug{
 		{"engine/cert/login.go", ".HasBar(engine.BarAll) {", ".HasBar(engine.BarAll) && !PLANTED {"},
 	}},
 	{"revoked-certificate-logs-in", "a login ignores Grove's own revocations", "log in with an issued certificate", []edit{
-		{"httpapi/internal/enginecall/client_certificate.go", "return c.RevokedAt != 0", "return c.RevokedAt != 0 && !PLANTED"},
+		{"httpapi/internal/enginecall/client_certificate.go", "(c fsm.Certificate) bool { return c.RevokedAt != 0", "(c fsm.Certificate) bool { return c.RevokedAt != 0 && !PLANTED"},
 	}},
 	{"restore-undoes-offboarding", "a restore revives offboarded tokens, and entities that were disabled and deleted", "restores the backup", []edit{
 		{"fsm/internal/core/entities_and_groups.go", "if a.Meta.Supports(CreatorVersion) {", "if !PLANTED && a.Meta.Supports(CreatorVersion) {"},
