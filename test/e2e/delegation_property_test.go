@@ -169,7 +169,7 @@ func (w *treeWorld) createChild(creator *treeToken, way string) *treeToken {
 	if body["policies"] = n.policies; n.batch {
 		body["type"] = "batch"
 	}
-	n.named = true
+	n.named = n.entity != "" || creator.named
 	if n.derives && route == "auth/token/create" && w.r.IntN(3) == 0 {
 		delete(body, "policies")
 		n.policies, n.named = creator.policies, creator.named
@@ -210,9 +210,9 @@ func addInlineRules(body apitest.Obj, rules []treeRule) {
 	}
 }
 
-// policiesAllow evaluates the policies of one token. Those of its entity can only restrict a named one.
-func (w *treeWorld) policiesAllow(n *treeToken, right, name string) bool {
-	if n.named && !w.listAllows(n.policies, right, name) {
+// policiesAllow evaluates the policies of one token. If named is set, those of its entity can only restrict.
+func (w *treeWorld) policiesAllow(n *treeToken, named bool, right, name string) bool {
+	if named && !w.listAllows(n.policies, right, name) {
 		return false
 	}
 	return w.listAllows(slices.Concat(n.policies, w.entities[n.entity]), right, name)
@@ -242,13 +242,13 @@ func (n *treeToken) rulesAllow(right, name string) bool {
 			has(func(r treeRule) bool { return strings.Contains(r.rights, right) && r.matches(name) }))
 }
 
-// allows is the oracle.
+// allows is the oracle. A named token gets nothing from an entity, also not through an ancestor.
 func (w *treeWorld) allows(n *treeToken, right, name string) bool {
-	if !w.policiesAllow(n, right, name) {
+	if !w.policiesAllow(n, n.named, right, name) {
 		return false
 	}
 	for heir := n; heir.derives; heir = heir.creator {
-		if !w.policiesAllow(heir.creator, right, name) {
+		if !w.policiesAllow(heir.creator, n.named, right, name) {
 			w.limited["ancestor"]++
 			return false
 		}
