@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -38,6 +40,15 @@ func initAtOnce(t *testing.T, n *cluster.Node, id string) {
 	t.Helper()
 	if err := n.InitAtOnce(ctx, harness.Genesis(id)); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// useCluster gives the cluster of n a policy, so that it is no longer empty.
+func useCluster(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	put := &fsm.PutPolicy{Policy: policy.Policy{Name: "used"}}
+	if r, err := n.Propose(ctx, put); errors.Join(err, r.Err()) != nil {
+		t.Fatal(err, r.Err())
 	}
 }
 
@@ -97,6 +108,7 @@ func TestSecondCluster(t *testing.T) {
 			}
 			n := openNode(t, c)
 			initAtOnce(t, n, "second")
+			useCluster(t, n)
 			shift.Store(int64(tc.ages))
 			api.node.Store(older)
 			harness.Await(t, "the node finds the other cluster", func() bool {
@@ -120,15 +132,13 @@ func TestOlderLeftoverStopsNoCluster(t *testing.T) {
 		initAtOnce(t, n, id)
 		nodes = append(nodes, n)
 	}
+	useCluster(t, nodes[1])
 	for i, n := range nodes {
 		apis[i].node.Store(n)
 	}
-	for _, n := range nodes {
-		harness.Await(t, "the node finds the other cluster", func() bool { return n.CheckJoinAddresses() == 1 })
-		if fault := n.Status().Fault; fault.Cause == fsm.CauseSecondCluster {
-			t.Errorf("%s has stopped: %s", n.ID(), fault.Reason)
-		}
-	}
+	awaitLeftover(t, nodes[0], true)
+	harness.Await(t, "the real node finds the other cluster", func() bool { return nodes[1].CheckJoinAddresses() == 1 })
+	awaitLeftover(t, nodes[1], false)
 }
 
 // startSecondCluster returns a cluster whose first node has lost its data, and was initialized while the

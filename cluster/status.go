@@ -54,7 +54,7 @@ func (sr *statusReporter) Status() fsm.ClusterStatus {
 	v := sr.health.Verdict()
 	st.Fault = cmp.Or(st.Fault, v.Fault, v.Tolerated)
 	st.CommonOutage, st.NeededVoter = v.CommonOutage, v.NeededVoter
-	if st.Fault.Cause == fsm.CauseSecondCluster { // the older cluster serves; this node lacks its state
+	if st.Fault.Cause == fsm.CauseSecondCluster { // the other cluster serves; this node lacks its state
 		st.CommonOutage = false
 		st.StateAge = fsm.UnknownAge
 	}

@@ -349,7 +349,7 @@ func (w *wiring) wireDiscovery() {
 	})
 	w.foreign = discovery.NewForeignWatch(discovery.ForeignConfig{
 		Logger: w.cfg.Logger, Replica: w.replica, Raft: w.raft, Identity: w.identity,
-		Discovery: w.discovery, Enroll: w.enrollClient, Now: w.clocks.Now,
+		Discovery: w.discovery, Enroll: w.enrollClient, Now: w.clocks.Now, CaughtUp: w.reads.Confirmed,
 	})
 }
 

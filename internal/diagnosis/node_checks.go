@@ -48,7 +48,7 @@ func remedy(cause string) (advice, command string) {
 		return "If the node should return, stop it, and check that `grove token lookup` succeeds at another node. " +
 			"Then move its data directory aside, and start it.", LogCommand
 	case "second_cluster":
-		return "If the older cluster serves and your tokens work there, stop this node, move its data directory aside, " +
+		return "If the other cluster serves and your tokens work there, stop this node, move its data directory aside, " +
 			"and start it. To keep both clusters, correct its retry_join and restart it.", LogCommand
 	case "duplicate":
 		return "Stop this process. If it should take the other one's place instead, remove that member with " +

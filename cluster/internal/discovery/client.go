@@ -1,5 +1,6 @@
 // Package discovery asks API addresses which cluster they belong to. It finds the leader for a join,
-// settles which of several nodes may create a cluster, and notices an older cluster that lists this node.
+// settles which of several nodes may create a cluster, and notices a cluster that this node
+// should belong to.
 //
 // Contract: the answer of an API is not authenticated. It can keep this node from founding or serving,
 // but it admits nobody, and this package stores nothing.

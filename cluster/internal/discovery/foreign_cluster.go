@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +20,12 @@ import (
 )
 
 // A member keeps asking its retry_join addresses for their cluster. Another cluster there causes
-// only a warning, because an address may be a mistake or may have changed hands. The exception is a
+// only a warning, because an address may be a mistake or may have changed hands. One exception is a
 // node that has lost its data and was initialized while the other members were down. Its clients
 // would get a second, empty cluster, so the node serves nothing. It recognizes this case by a
 // listing: an older cluster lists the node as a member. The other cluster's age alone proves
 // nothing, because a leftover directory, a retired cluster and a standby can all be older.
+// The other exception is a cluster that nobody uses; see leftover_cluster.go.
 
 const (
 	// foreignCheckInterval is the longest pause between two rounds while an address has no leader to
@@ -53,6 +55,8 @@ type ForeignConfig struct {
 	Discovery *Client
 	Enroll    *enroll.Client
 	Now       func() time.Time // cluster time
+	// CaughtUp reports whether the replica has been current since the start.
+	CaughtUp func() bool
 }
 
 // ForeignWatch looks for other clusters at the retry_join addresses of a member.
@@ -66,6 +70,10 @@ type ForeignWatch struct {
 	listing atomic.Pointer[foreignListing]    // of the oldest cluster that lists this node, or nil
 	// unreadable holds the errors of the addresses that answer, but not with the status of a node.
 	unreadable atomic.Pointer[map[string]string]
+
+	// destinations is like found, but keeps silent addresses, and is empty if one leads to another member.
+	destinations atomic.Pointer[map[string]string]
+	used         atomic.Bool // the cluster is known to be no leftover
 }
 
 // NewForeignWatch returns a watch that knows no other cluster yet.
@@ -81,14 +89,21 @@ func (w *ForeignWatch) Run(ctx context.Context) {
 		return
 	}
 	defer time.AfterFunc(firstRoundWait, release).Stop()
+	var stopped bool
 	for pause := RetryInterval; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(pause)) {
 		longest := foreignCheckInterval
 		w.roundMu.Lock()
-		if w.CheckAddresses(ctx) && !w.Fault().Exists() {
-			longest = settledCheckInterval
-		}
+		settled := w.CheckAddresses(ctx)
 		w.roundMu.Unlock()
 		release()
+		fault := w.Fault()
+		if settled && !fault.Exists() && w.cfg.CaughtUp() {
+			longest = settledCheckInterval
+		}
+		if fault.Exists() && !stopped {
+			w.cfg.Logger.Error("this node serves no client", "reason", fault.Reason)
+		}
+		stopped = fault.Exists()
 		pause = min(2*pause, longest)
 	}
 }
@@ -104,11 +119,12 @@ func (w *ForeignWatch) CheckAddresses(ctx context.Context) (settled bool) {
 	if others, _ := w.cfg.Raft.OtherVoters(); len(others) == 0 {
 		query = client.searchAddress
 	}
-	var answers, leaders int
+	answers := map[string]Location{}
+	settled = true
 	for api, p := range client.queryJoinAddresses(ctx, client.Addresses(ctx), query) {
-		answers++
-		if p.Leader != "" && p.ClusterID != "" {
-			leaders++
+		answers[api] = p
+		if p.Leader == "" || p.ClusterID == "" {
+			settled = false
 		}
 		if p.unreadable != nil {
 			unreadable[api] = p.unreadable.Error()
@@ -129,12 +145,13 @@ func (w *ForeignWatch) CheckAddresses(ctx context.Context) (settled bool) {
 			w.listing.Store(&foreignListing{l.api, l.cluster, l.founded, time.Now()})
 		}
 	}
+	w.trackDestinations(answers)
 	w.found.Store(&found)
 	w.unreadable.Store(&unreadable)
 	if l := w.listing.Load(); l != nil && time.Since(l.confirmed) > listingLifetime {
 		w.listing.Store(nil)
 	}
-	return answers > 0 && leaders == answers
+	return settled && len(answers) > 0
 }
 
 // updateListing asks the leader of another cluster whether it lists this node. A node that has a
@@ -193,13 +210,21 @@ func (w *ForeignWatch) Refusal(caughtUp bool) fsm.HealthProblem {
 			Cause: fsm.CauseStarting, Reason: "this node is starting, and another cluster lists it as a member",
 		}
 	}
+	if !caughtUp && w.seemsLeftover() {
+		return fsm.HealthProblem{
+			Cause: fsm.CauseStarting, Reason: "this node is starting, and its retry_join names another cluster",
+		}
+	}
 	return w.Fault()
 }
 
-// Fault returns a problem if an older cluster lists this node. There is no problem if this node's
-// cluster was restored or promoted, because that shows that an operator wants it. Fault reads the
-// state at each call, because a starting node learns of the listing before it has applied its log.
-func (w *ForeignWatch) Fault() fsm.HealthProblem {
+// Fault returns a problem if this node must not serve beside another cluster. It reads the state at
+// each call, because a starting node learns of that cluster before it has applied its log.
+func (w *ForeignWatch) Fault() fsm.HealthProblem { return cmp.Or(w.listingFault(), w.leftoverFault()) }
+
+// listingFault returns a problem if an older cluster lists this node. There is no problem if this
+// node's cluster was restored or promoted, because that shows that an operator wants it.
+func (w *ForeignWatch) listingFault() fsm.HealthProblem {
 	l := w.listing.Load()
 	if l == nil {
 		return fsm.HealthProblem{}

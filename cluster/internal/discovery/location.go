@@ -41,7 +41,7 @@ func (p Location) checkJoinable(api string) error {
 		return fmt.Errorf("%s has the data of a cluster, but knows no leader: start its other voters, "+
 			"or recover the quorum there if they are lost", api)
 	case p.Cause == fsm.CauseSecondCluster:
-		return fmt.Errorf("%s is in a second cluster that init has created beside an older one", api)
+		return fmt.Errorf("%s is in a second cluster that init has created beside another one", api)
 	}
 	return nil
 }

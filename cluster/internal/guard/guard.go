@@ -81,7 +81,7 @@ var guards = [...][]guard{
 		{allows: isOutsideCluster},     // init, join and unseal must reach such a node
 		{check: awaitForeignClusters},  // only waits, and only while the node starts
 		{check: checkSoleServer},       // no other process runs as this node
-		{check: checkNotSecondCluster}, // no older cluster lists this node
+		{check: checkNotSecondCluster}, // the node does not belong to another cluster
 		{allows: sharesDiskFault},      // no quorum has working disks, and reads need no disk
 		{check: checkDisk},             // the node can write its log
 		{check: checkHealthMonitor},    // the health monitor knows no fault

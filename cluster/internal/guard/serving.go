@@ -12,8 +12,8 @@ func (s *Set) CheckServing(ctx context.Context) error {
 	return s.decide(serve, question{ctx: ctx, caughtUp: s.cfg.Reads.Confirmed()})
 }
 
-// Fault returns the problem of this member that the guards already know: a duplicate, an older
-// cluster that lists it, or a failed disk. It asks no other node, and does not wait.
+// Fault returns the problem of this member that the guards already know: a duplicate, another
+// cluster that it belongs to, or a failed disk. It asks no other node, and does not wait.
 func (s *Set) Fault() fsm.HealthProblem {
 	return cmp.Or(s.cfg.Duplicates.Problem(), s.cfg.Foreign.Fault(), s.diskFault())
 }
