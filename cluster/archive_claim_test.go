@@ -177,7 +177,7 @@ func TestOfTwoForcedPromotionsTheEarlierOneIsRefused(t *testing.T) {
 	t.Parallel()
 	var onClaim atomic.Pointer[func()]
 	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/claim/") {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/claim/") && !strings.HasSuffix(r.URL.Path, "-standby") {
 			if f := onClaim.Swap(nil); f != nil {
 				(*f)()
 			}

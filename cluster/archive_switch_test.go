@@ -107,7 +107,7 @@ func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
 	rejoin(t, b, a)
 	demote(t, b)
 	promote(t, a)
-	if err := os.Remove(c.lastObject("claim/*")); err != nil {
+	if err := os.Remove(c.lastObject("claim/*[0-9]")); err != nil {
 		t.Fatal(err)
 	}
 	c.flush()

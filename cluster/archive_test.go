@@ -459,9 +459,7 @@ func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
 	standby, old := c.startStandby(new(atomic.Int32)), c.Leader()
-	apply(t, old, &fsm.PutArchive{Config: fsm.ArchiveConfig{
-		Revision: 1, Location: c.location, Retention: time.Hour, BaseInterval: time.Hour, Role: fsm.RoleDemoting,
-	}})
+	changeArchive(t, old, func(c *fsm.ArchiveConfig) { c.Role = fsm.RoleDemoting })
 	harness.Await(t, "the demotion", func() bool { return standby.LocalArchiveStatus().Demoted })
 	// A third cluster is promoted, and is lost before it has saved a base.
 	prepareClaim(t, old, "third")()

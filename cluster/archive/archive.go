@@ -292,15 +292,20 @@ func (a *Archive) verifyBase(ctx context.Context, o *object) error {
 }
 
 // listNumbers returns the numbers in a folder in ascending order, and ignores other names.
-func listNumbers(ctx context.Context, store Store, folder string) (numbers []uint64, err error) {
+func listNumbers(ctx context.Context, store Store, folder string) ([]uint64, error) {
 	names, err := store.List(ctx, folder)
+	return numbersAmong(names), err
+}
+
+// numbersAmong returns the names that are numbers, in order.
+func numbersAmong(names []string) (numbers []uint64) {
 	for _, name := range names {
 		if n, err := strconv.ParseUint(name, 10, 64); err == nil {
 			numbers = append(numbers, n)
 		}
 	}
 	slices.Sort(numbers)
-	return numbers, err
+	return numbers
 }
 
 // firstNumber and lastNumber return the ends of the chain, or 0 if it has no object.

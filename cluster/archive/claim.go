@@ -84,10 +84,33 @@ func CheckTenure(ctx context.Context, store Store, t Tenure) (LogEnd, error) {
 	return last.End, t.compareWith(last.Cluster, last.Since)
 }
 
+// Claims is a listing of the claims in a store, as the cluster of one tenure sees them.
+type Claims struct {
+	store Store
+	own   Tenure
+	names []string
+}
+
+// ListClaims lists the claims for the cluster of t.
+func ListClaims(ctx context.Context, store Store, t Tenure) (Claims, error) {
+	names, err := store.List(ctx, claimFolder)
+	return Claims{store, t, names}, err
+}
+
 // CheckClaims is the part of CheckTenure that needs only one listing. It also reports whether the store has the
 // claim of t.
 func CheckClaims(ctx context.Context, store Store, t Tenure) (stored bool, err error) {
-	later, stored, err := t.laterClaim(ctx, store)
+	claims, err := ListClaims(ctx, store, t)
+	if err != nil {
+		return false, err
+	}
+	return claims.Check(ctx)
+}
+
+// Check is CheckClaims for a listing.
+func (l Claims) Check(ctx context.Context) (stored bool, err error) {
+	stored = slices.Contains(numbersAmong(l.names), uint64(l.own.Since))
+	later, err := l.later(ctx)
 	if later.Cluster != "" {
 		return stored, &ReplacedError{later.Cluster}
 	}
@@ -126,22 +149,28 @@ func (t Tenure) lastInChain(ctx context.Context, store Store) (claim, error) {
 
 // laterClaim returns the latest claim of another cluster in claimFolder, or zero if none is later than t. A file
 // that is not authentic does not count, because anybody with access to the store could stop the primary with one.
-// hasOwn reports whether the folder has the claim of t.
-func (t Tenure) laterClaim(ctx context.Context, store Store) (later claim, hasOwn bool, err error) {
-	times, err := listNumbers(ctx, store, claimFolder)
-	hasOwn = slices.Contains(times, uint64(t.Since))
-	for _, since := range slices.Backward(times) {
-		if since <= uint64(t.Since) {
+func (t Tenure) laterClaim(ctx context.Context, store Store) (claim, error) {
+	claims, err := ListClaims(ctx, store, t)
+	if err != nil {
+		return claim{}, err
+	}
+	return claims.later(ctx)
+}
+
+// later is laterClaim for a listing.
+func (l Claims) later(ctx context.Context) (claim, error) {
+	for _, since := range slices.Backward(numbersAmong(l.names)) {
+		if since <= uint64(l.own.Since) {
 			break
 		}
-		switch c, err := t.readClaim(ctx, store, claimName(token.Instant(since))); {
-		case err == nil && c.Cluster != t.Cluster:
-			return c, hasOwn, nil
+		switch c, err := l.own.readClaim(ctx, l.store, claimName(token.Instant(since))); {
+		case err == nil && c.Cluster != l.own.Cluster:
+			return c, nil
 		case err != nil && !isDamage(err):
-			return claim{}, hasOwn, err
+			return claim{}, err
 		}
 	}
-	return claim{}, hasOwn, err
+	return claim{}, nil
 }
 
 // LastTenure returns the tenure that has written the last object. It is zero if the chain is empty.
@@ -160,7 +189,7 @@ func (a *Archive) LatestRival(ctx context.Context, t Tenure) (Tenure, error) {
 	if err != nil && !isDamage(err) {
 		return Tenure{}, err
 	}
-	later, _, err := t.laterClaim(ctx, a.store)
+	later, err := t.laterClaim(ctx, a.store)
 	if last.Cluster != t.Cluster && last.Since > max(t.Since, later.Since) {
 		later = last
 	}

@@ -15,6 +15,7 @@
 //	base/<number>-<index>-<time>-<random>   a snapshot of the state after the chain object of that number
 //	claim/<time>                            a cluster becomes the writer; the latest claim holds
 //	claim/<time>-handover                   the demoted writer answers that claim: it has not served since
+//	claim/<time>-<revision>-standby         a standby tells that writer that it follows
 //	key/<seal key ID>-<opener>              a seal key, encrypted for one means of opening it
 //
 // Each chain object has the SHA-256 of the one before it. A span is a part of the chain with consecutive

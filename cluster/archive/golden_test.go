@@ -33,7 +33,7 @@ func TestGolden(t *testing.T) {
 	must(a.Verify(t.Context()))
 	must(a.Replay(t.Context(), Target{Timeline: 1}))
 	c := must(a.Replay(t.Context(), Target{}))
-	later, _, err := c.Tenure().laterClaim(t.Context(), a.store)
+	later, err := c.Tenure().laterClaim(t.Context(), a.store)
 	if err != nil || c.Verified().Index == 0 || c.Claims() != 1 || later.Cluster != "b" {
 		t.Errorf("got the hash %+v and %d claims, the last of %q, and %v; want an equal hash and the claim of b",
 			c.Verified(), c.Claims(), later.Cluster, err)

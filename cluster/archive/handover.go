@@ -15,7 +15,7 @@ func handoverName(claim token.Instant) string { return claimName(claim) + "-hand
 
 // LaterClaim returns the tenure of the latest claim of another cluster. It is zero unless that is later than t.
 func LaterClaim(ctx context.Context, store Store, t Tenure) (Tenure, error) {
-	later, _, err := t.laterClaim(ctx, store)
+	later, err := t.laterClaim(ctx, store)
 	if later.Cluster == "" {
 		return Tenure{}, err
 	}

@@ -28,6 +28,7 @@ func (t *term) keepClaim() {
 		default:
 		}
 		c, check := t.svc.config(), t.checkClaims
+		t.noteExpectation(c)
 		if interval = claimCheckInterval; awaitsSuccessor(c) {
 			check, interval = t.handOver, stepInterval // no site serves meanwhile
 		} else if !c.Enabled() || c.Role.Follows() {
@@ -51,14 +52,19 @@ func (t *term) keepClaim() {
 }
 
 // checkClaims ends the role of a cluster that has a successor. Otherwise it stores the cluster's claim if that is
-// missing, as it is in a store that has returned to a time before the promotion.
+// missing, as it is in a store that has returned to a time before the promotion. The same listing shows
+// whether a standby has announced itself.
 func (t *term) checkClaims(conn *connection, c fsm.ArchiveConfig) error {
 	s := t.svc
 	tenure, err := s.tenure(c)
 	if err := cmp.Or(err, conn.open(t.ctx, s, c)); err != nil {
 		return err
 	}
-	stored, err := archive.CheckClaims(t.ctx, conn.store, tenure)
+	claims, err := archive.ListClaims(t.ctx, conn.store, tenure)
+	if err != nil {
+		return err
+	}
+	stored, err := claims.Check(t.ctx)
 	if replaced, ok := errors.AsType[*archive.ReplacedError](err); ok {
 		c.Successor = replaced.Successor
 		return s.changeRole(t.ctx, c, fsm.RoleReplaced)
@@ -67,12 +73,14 @@ func (t *term) checkClaims(conn *connection, c fsm.ArchiveConfig) error {
 		t.claimFailure.Store(nil)
 	}
 	// An operator may have disabled the archive while the store was down.
-	if err != nil || stored || versionOf(s.config()) != versionOf(c) {
+	if err != nil || versionOf(s.config()) != versionOf(c) {
 		return err
 	}
-	if err = archive.Claim(t.ctx, conn.store, tenure); err == nil {
-		t.claimWasLost.Store(true)
+	if !stored {
+		if err = archive.Claim(t.ctx, conn.store, tenure); err == nil {
+			t.claimWasLost.Store(true)
+		}
+		t.claimFailure.Store(new(err))
 	}
-	t.claimFailure.Store(&err)
-	return err
+	return cmp.Or(err, t.learnOfStandby(claims, c))
 }

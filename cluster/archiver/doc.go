@@ -20,6 +20,10 @@
 // in its leader's memory, so nothing can act on it, and a promotion is a restore. A new leader reads
 // the newest base again.
 //
+// A standby announces itself in the archive, because the sites have no other connection (announcement.go).
+// The primary replicates that, since it must know it when the store is down. Silence of the standby
+// proves nothing, so only an operator ends the expectation.
+//
 // Each node of a standby copies the end of the archive to its disk, without a replay. An election does not
 // consider those copies, so a leader without the store reads the newest one of any member.
 //

@@ -121,7 +121,8 @@ func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
 	}
 	// The error of the store is for the log, because the caller is not authenticated.
 	return fsm.Errorf(fsm.Unavailable, "this node serves nothing until it has read in the archive that its cluster "+
-		"is still the primary: see its log. "+needsNewRoot)
+		"is still the primary: see its log. If no standby was promoted, `grove operator archive enable "+
+		"-has-standby=false` lets it serve without the archive. "+needsNewRoot)
 }
 
 func roleError(c fsm.ArchiveConfig) error {

@@ -44,8 +44,9 @@ type follower struct {
 	checkedKeys   [2]keyring.SealID
 	checkedKeysAt time.Time
 
-	writes writeCheck // on which a promotion depends
-	lead   clockLead
+	writes    writeCheck // on which a promotion depends
+	lead      clockLead
+	announced announcement
 
 	// roots are the root tokens that this cluster has in common with the primary. They are nil before the search
 	// for them.
@@ -76,7 +77,7 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 			tooOld = fmt.Errorf("the primary has cluster version %d: upgrade all nodes of this site", m.ClusterVersion())
 		}
 	})
-	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(), f.writes.err, tooOld, f.checkAging()); err != nil {
+	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(), f.writes.err, f.announced.err, tooOld, f.checkAging()); err != nil {
 		st.Error = "this standby cannot be promoted: " + err.Error()
 	}
 	return st
@@ -124,6 +125,7 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.writes.isDue(!f.checkedEnd.Before(begin) || f.writes.ended.IsZero()) {
 		f.writes.runBriefly(ctx, f.archive) // the status has the error
 	}
+	f.announce(ctx)
 	return cmp.Or(f.checkOwnKeys(ctx), f.recordTimeAhead(ctx, c))
 }
 
@@ -218,7 +220,7 @@ func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.archive, f.config, f.reloaded = a, versionOf(c), (time.Time{}); f.cursor != nil {
 		f.cursor.MoveTo(a)
 	}
-	f.checkedKeysAt, f.writes = time.Time{}, writeCheck{}
+	f.checkedKeysAt, f.writes, f.announced = time.Time{}, writeCheck{}, announcement{}
 	return nil
 }
 

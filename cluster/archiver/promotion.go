@@ -62,8 +62,8 @@ type promotion struct {
 const (
 	incomplete = "the end of the archive is left out"
 	abandoned  = "the primary is NOT STOPPED, and all its later writes are left out"
-	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, other standbys do not know " +
-		"of this promotion, and -has-standby is turned off"
+	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, and other standbys do not " +
+		"know of this promotion"
 	unordered  = "a write that the primary has under way can DAMAGE THE ARCHIVE of its timeline"
 	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
 	unopened   = "ONLY THE SEAL KEY of this cluster opens its writes in the archive"

@@ -34,6 +34,7 @@ type term struct {
 	stepWanted   chan stepRequest                   // starts a regular step
 	claimWasLost atomic.Bool                        // makes the shipper look for further losses
 	claimFailure atomic.Pointer[error]              // of the last attempt to store a missing claim
+	expected     atomic.Pointer[expectation]        // nil until the cluster expects a standby
 
 	mu       sync.Mutex
 	status   fsm.ArchiveStatus // without the lag

@@ -59,7 +59,8 @@ var (
 	forceFields = engine.Fields{"force": engine.Boolean}
 
 	errStandbyFollows = apierror.BadRequest("a standby follows this archive, and its promotion could no longer stop " +
-		"this cluster: run `grove operator archive enable -has-standby=false` first, and then move or end the standby")
+		"this cluster: run `grove operator archive enable -has-standby=false` first, repeat this request within a " +
+		"minute, and then move or end the standby")
 	errNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because a promotion "+
 		"replaces the state of this cluster with that of the archive")
 	errTakeOverNeedsRoot = apierror.New(http.StatusForbidden,
@@ -242,10 +243,10 @@ func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {
 	engine.Set(f, "retention", &c.Retention)
 	engine.Set(f, "base_interval", &c.BaseInterval)
 	engine.Set(f, "stop_after", &c.StopAfter)
-	if f.Has("has_standby") {
-		if c.HasStandby = f.Boolean("has_standby"); !c.HasStandby && !f.Has("stop_after") {
-			c.StopAfter = 0
-		}
+	if !f.Has("has_standby") {
+		c.HasStandby = c.HasStandby || c.StopAfter != 0
+	} else if c.HasStandby = f.Boolean("has_standby"); !c.HasStandby && !f.Has("stop_after") {
+		c.StopAfter = 0
 	}
 }
 

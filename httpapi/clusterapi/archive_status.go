@@ -21,9 +21,8 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 			st.Error = err.Error()
 		}
 	}
-	if st.Primary != "" && !st.Expected {
-		rq.Warn("the primary does not expect a standby, so after a promotion it would serve again if it cannot " +
-			"reach the archive: run `grove operator archive enable -has-standby` there")
+	if isUnknownToPrimary(rq, st) {
+		rq.Warn(unknownToPrimary)
 	}
 	if c.Role.Follows() {
 		a.warnOfMissingSeal(rq.Warn)

@@ -13,6 +13,16 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+const (
+	// learnWait is how long follow waits until a primary has learned of its standby. The primary looks every two
+	// seconds, and each site needs a second for the archive.
+	learnWait = 6 * time.Second
+	learnPoll = 100 * time.Millisecond
+
+	unknownToPrimary = "the primary has not learned of this standby yet, so after a promotion it would serve again " +
+		"if it cannot reach the archive. It learns by itself while it runs release 0.10.0 or later, and reaches the archive"
+)
+
 // follow makes a cluster without an archive a standby, or gives a standby other keys or credentials.
 func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	if !rq.CallerIsRoot() {
@@ -97,7 +107,10 @@ func warnOfOwnWrites(rq *request.Context) {
 // warnOfStandby waits for the first reading with new keys, and tells the operator what a promotion still needs.
 func (a *API) warnOfStandby(rq *request.Context) {
 	readErr := rq.CatchUpStandby(token.Hash{})
-	st, err := a.Archive.ArchiveStatus(rq.Ctx)
+	st, err := a.awaitPrimary(rq)
+	if isUnknownToPrimary(rq, st) {
+		rq.Advise(unknownToPrimary)
+	}
 	if err == nil && st.Error != "" {
 		rq.Warn("%s", st.Error)
 	} else if readErr != nil {
@@ -106,6 +119,30 @@ func (a *API) warnOfStandby(rq *request.Context) {
 	if st.Site != nil {
 		warnOfLacks(rq.Advise, st.Site.Lacks)
 	}
+}
+
+// awaitPrimary returns the status as soon as the primary knows of this standby, so that a promotion right after follow
+// fences it. A primary that is lost never answers, which is no error.
+func (a *API) awaitPrimary(rq *request.Context) (fsm.ArchiveStatus, error) {
+	for timeout := time.After(learnWait); ; {
+		st, err := a.Archive.ArchiveStatus(rq.Ctx)
+		if err != nil || !isUnknownToPrimary(rq, st) {
+			return st, err
+		}
+		select {
+		case <-time.After(learnPoll):
+		case <-timeout:
+			return st, nil
+		case <-rq.Ctx.Done():
+			return st, nil
+		}
+	}
+}
+
+// isUnknownToPrimary reports whether this cluster follows another one that serves, and expects no standby.
+func isUnknownToPrimary(rq *request.Context, st fsm.ArchiveStatus) bool {
+	followsAnother := st.Primary != "" && st.Primary != rq.Node.ClusterIdentity().ClusterID
+	return followsAnother && !st.Demoted && !st.Expected
 }
 
 // warner is Context.Warn, or Context.Advise for a route whose success is a 204.
@@ -186,6 +223,10 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("writes that the old primary has acknowledged after %s are lost, also revocations: "+
 			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
 			"until its stop_after, if it has one", formatInstant(rq.Clock().Calendar(), p.Last.At))
+		if !archiveConfig(rq.Cluster()).HasStandby { // the promoted cluster has the setting of the old primary
+			rq.Warn("the old primary may not know that it had a standby: start its nodes only where they reach the " +
+				"archive, or they serve their outdated state")
+		}
 	}
 	// The old site can follow only when the archive has the new timeline. A forced promotion does not wait for a store.
 	if !ask.Force && flushArchive(rq, flushWait) != nil {

@@ -48,8 +48,9 @@ func newArchiveEnable(env *process.Env) *cobra.Command {
 	access.register(c)
 	settings.String("retention", "", "how long each moment stays restorable (default 168h)")
 	settings.String("base-interval", "", "longest stretch of the log between two base snapshots (default 1h)")
-	settings.Bool("has-standby", false, "after an outage, serve only once the archive shows no promotion of a standby")
-	settings.String("stop-after", "", "with -has-standby, stop serving when the archive was unreachable for so long")
+	settings.Bool("has-standby", false,
+		"expect a standby, which a primary learns by itself; false lets nodes start without the store again")
+	settings.String("stop-after", "", "expect a standby, and stop serving when the archive was unreachable for so long")
 	settings.Bool("take-over", false,
 		"go on although the archive has writes that this cluster has lost, or has disappeared")
 	settings.Bool("seal-key-saved", false, "confirm that you keep the seal key, if nothing else opens the archive")

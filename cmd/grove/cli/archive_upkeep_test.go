@@ -40,6 +40,25 @@ func TestAPrimaryKeepsAnArchiveThatOthersWouldTakeForCurrent(t *testing.T) {
 	l.run("operator archive restore -end -dry-run -allow-gaps", elsewhere)
 }
 
+func TestAPrimaryExpectsItsStandbyWithoutAFlag(t *testing.T) {
+	t.Parallel()
+	const hasStandby = "read -field=has_standby sys/storage/raft/archive/config"
+	primary, s := newArchiveLab(t), startDevServer(t)
+	standby := &archiveLab{T: t, addr: s.addrs[0], root: s.root}
+	primary.run("operator archive enable -stop-after=1h")
+	primary.prints(hasStandby, "^true$")
+	primary.run("operator archive enable -has-standby=false")
+	folder := t.TempDir()
+	primary.run("operator archive enable", folder)
+	primary.prints(hasStandby, "^false$")
+
+	standby.run("operator standby follow -force" + primary.rekeyToFile() + folder)
+	eventually(t, "the primary to expect its standby", func() bool { return primary.run(hasStandby) == "true" })
+	primary.refuses("a standby follows this archive", "operator archive disable")
+	primary.run("operator archive enable -has-standby=false")
+	primary.run("operator archive disable")
+}
+
 func TestCommandsThatWouldLoseDataNeedAConfirmation(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)

@@ -15,8 +15,9 @@ routes:
         again keeps a longer retention that it had before.
       base_interval: (default 1h) The longest stretch of the log between two base snapshots.
       has_standby: Makes a node that starts, or had no leader for ten seconds, refuse clients until it
-        has read in the archive that no standby was promoted.
-      stop_after: (default 0) With `has_standby`, makes a node refuse clients when it could not read the
+        has read in the archive that no standby was promoted. The primary sets it by itself when a standby follows.
+        After `false`, it waits a minute before it does so again.
+      stop_after: (default 0) Sets `has_standby`, and makes a node refuse clients when it could not read the
         archive for so long. It is at least ten seconds, and 0 means never.
       take_over: Begins a new timeline with the state of this cluster although the archive has writes of it that
         its log lacks, or a new archive if the configured one has disappeared. It needs a root token, and never
@@ -120,7 +121,8 @@ routes:
   - route: POST sys/storage/raft/standby/follow
     summary: Makes this cluster a standby, or gives a standby other keys or credentials.
     description: The cluster stops serving clients. It stores the seal keys of the archive, encrypted. The response
-      waits for the first reading, and warns of anything that a promotion would refuse.
+      waits for the first reading, and up to six seconds for the primary to learn of its standby. It warns of
+      anything that a promotion would refuse.
     permission: It needs a root token.
     parameters:
       force: Goes on although this cluster has mounts, policies other than `default`, token roles, entities,
@@ -153,7 +155,7 @@ routes:
     permission: It needs a root token.
     parameters:
       force: Uses the newest state that a node of the standby has if the archive is damaged or unreachable. If the marker
-        fails, this cluster turns `has_standby` off and keeps trying, and the old primary serves until then.
+        fails, this cluster serves without the store and keeps trying, and the old primary serves until then.
     data:
       replaced_cluster_id: (string) The ID of the old primary.
       last: (archive_moment) The state that was taken over.

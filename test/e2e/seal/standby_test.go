@@ -231,7 +231,11 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.WantOutput(b.Nodes[0], 0, "", "operator", "rekey")
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
-	a.Await("the claim", func() bool { return strings.Contains(strings.Join(store.Keys(), " "), "/claim/") })
+	countClaims := func() int {
+		keys := strings.Join(store.Keys(), " ")
+		return strings.Count(keys, "/claim/") - strings.Count(keys, "-standby")
+	}
+	a.Await("the claim", func() bool { return countClaims() > 0 })
 	store.Down.Store(true)
 	b.Root = b.newRoot()
 	b.WantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
@@ -240,8 +244,8 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	store.Down.Store(false)
 	// The first base of another archive waits for the attempt that was under way.
 	b.WantOutput(b.Nodes[0], 0, "", "operator", "archive", "enable", t.TempDir())
-	if got := strings.Join(store.Keys(), " "); strings.Count(got, "/claim/") != 1 {
-		t.Errorf("got the objects %s, want only the claim of the primary", got)
+	if countClaims() != 1 {
+		t.Errorf("got the objects %s, want only the claim of the primary", store.Keys())
 	}
 }
 
@@ -315,6 +319,7 @@ func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.
 	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	a.WantOutput(a.Nodes[0], 0, "", "operator", "archive", "enable", "-has-standby=false")
 	a.WantOutput(a.Nodes[0], 0, "", "operator", "archive", "disable")
 	b.Root = b.newRoot()
 	b.Write(standbyRoutes+"promote", map[string]any{"force": true})
