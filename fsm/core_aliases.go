@@ -272,6 +272,7 @@ const (
 	RecoveryVersion          = core.RecoveryVersion
 	Replayed                 = core.Replayed
 	RestoreKeeps             = core.RestoreKeeps
+	RestoreEnded             = core.RestoreEnded
 	RestoreOmits             = core.RestoreOmits
 	RestoreRemoves           = core.RestoreRemoves
 	RestoreReturns           = core.RestoreReturns

@@ -16,9 +16,11 @@ import (
 type Machine struct {
 	clusterView
 	core *core.Machine
+	// revives is set by ReviveCredentials.
+	revives bool
 }
 
-func machineOf(m *core.Machine) *Machine { return &Machine{view.Of(m), m} }
+func machineOf(m *core.Machine) *Machine { return &Machine{clusterView: view.Of(m), core: m} }
 
 // New returns the empty machine that every log starts from.
 func New() *Machine { return machineOf(registry.NewMachine()) }

@@ -14,7 +14,8 @@ import (
 // The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt,
 // without which no token would be found. The method Merge of each area states what that area keeps
 // from the present state, such as locks, signing keys, failed logins and revoked certificates.
-// Renewals and the passwords of databases are kept too.
+// Renewals and the passwords of databases are kept too. If now descends from the snapshot, the
+// credentials that have ended since stay ended; see ReviveCredentials.
 //
 // The present state provides everything that identifies and operates the cluster:
 //   - the identity, members, trusted authorities and autopilot configuration;
@@ -28,7 +29,7 @@ import (
 // issued since are invalid. Storage entries with a later version, from the log of another cluster,
 // get the present index as their version, so that the next write has a newer one.
 func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
-	return restore.Merge(m.core, now.core, core.Way{})
+	return restore.Merge(m.core, now.core, core.Way{Revive: m.revives})
 }
 
 // RestoreOptions are the choices of an operator who restores a snapshot.
@@ -36,6 +37,8 @@ type RestoreOptions struct {
 	Force bool `json:"force"` // allows the snapshot of another cluster
 	// RevertPlugins is the argument of Machine.RevertPlugins.
 	RevertPlugins []string `json:"revert_plugins,omitempty"`
+	// ReviveCredentials asks for Machine.ReviveCredentials.
+	ReviveCredentials bool `json:"revive_credentials,omitempty"`
 	// Rehearsal asks for Machine.BeginRehearsal. It needs RehearsalVersion.
 	Rehearsal bool `json:"rehearsal,omitempty"`
 }
@@ -68,11 +71,19 @@ func (m *Machine) BeginRehearsal() { m.core.Restores.Last.Rehearsal = true }
 // a password. Call it before the merge.
 func (m *Machine) RevertPlugins(paths []string) error { return m.core.RevertPlugins(paths) }
 
+// EndedCredentialsVersion is the cluster version from which the restore of a snapshot revives no credential
+// without Machine.ReviveCredentials.
+const EndedCredentialsVersion = core.EndedCredentialsVersion
+
+// ReviveCredentials lets all credentials of m, a restored snapshot, work again, even if the present state knows
+// that they have ended. Call it before the merge.
+func (m *Machine) ReviveCredentials() { m.revives = true }
+
 // MergeConfiguration is the part of MergeClusterState that decides about access. It is all that
-// DescribeRestore needs, and it looks tokens up only for renewals and locks of descendants. The
-// preview of a restore uses it, so that it reads the present state, now, only for a short time.
+// DescribeRestore needs. The preview of a restore uses it, so that it reads the present state, now,
+// for a shorter time.
 func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
-	return restore.Merge(m.core, now.core, core.Way{Preview: true})
+	return restore.Merge(m.core, now.core, core.Way{Preview: true, Revive: m.revives})
 }
 
 // Aging returns how much earlier than by real time the deadlines of the snapshot m would end after

@@ -85,6 +85,7 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, o fsm.Rest
 		if err := m.RevertPlugins(o.RevertPlugins); err != nil {
 			return nil, rpc.RefusedError(err.Error())
 		}
+		svc.decideOnRevival(m, o)
 		return m, refusal(svc.reserveInstallation(mem, m))
 	}, Installation{Force: o.Force, Rehearsal: o.Rehearsal})
 }

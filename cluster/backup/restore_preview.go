@@ -33,6 +33,7 @@ func (svc *Service) Preview(
 	if err := m.RevertPlugins(o.RevertPlugins); err != nil {
 		return report, err
 	}
+	svc.decideOnRevival(m, o)
 	return svc.preview(ctx, m, Installation{Force: o.Force, Rehearsal: o.Rehearsal})
 }
 

@@ -16,6 +16,9 @@ import (
 // adopted again. name is its HMAC or its accessor.
 func (r *role) barKey(name string) string { return "barred/" + r.name + "/" + name }
 
+// destructionKey returns the key of a bar that every restore keeps.
+func (r *role) destructionKey(name string) string { return "destroyed/" + r.name + "/" + name }
+
 // barHMACKey returns the key that stores the HMAC key of a role with bars beyond its end. A new role of the
 // same name takes it over, so that the bars still match.
 func (r *role) barHMACKey() string { return "barred_key/" + r.name }
@@ -34,18 +37,19 @@ func (r *role) revokedWithRole(rq *engine.Request, terms *engine.SecretID) (bool
 
 func (r *role) bar(rq *engine.Request, name string) { rq.Storage.Put(r.barKey(name), []byte{1}) }
 
-// barForGood is bar for a destroyed secret ID. A restore to a moment keeps it, and drops the bars of an adoption.
+// barForGood is bar for a destroyed secret ID. A restore keeps it, and drops the bars of an adoption.
 func (r *role) barForGood(rq *engine.Request, name string) {
 	if rq.Adoption() != engine.NeverAdopted {
 		r.bar(rq, name)
 		rq.Storage.Put(r.barHMACKey(), r.Key) // the restore may remove the role
-		rq.Storage.Put("destroyed/"+r.name+"/"+name, []byte{1})
+		rq.Storage.Put(r.destructionKey(name), []byte{1})
 	}
 }
 
 func (r *role) bars(tx *engine.Tx, name string) bool {
 	_, barred := tx.Find(r.barKey(name))
-	return barred
+	_, destroyed := tx.Find(r.destructionKey(name))
+	return barred || destroyed
 }
 
 // adoptSecret stores the secret ID of a login with its terms at the old server, if the role lacks

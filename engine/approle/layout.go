@@ -7,10 +7,16 @@ import (
 )
 
 var layout = &storage.Layout{Objects: []storage.Object{
-	{Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex},
+	{
+		Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex,
+		Admits: needsNoSecretID, SecretFields: []string{"role_id", "padded_role_id"},
+	},
 	{Prefix: "role_id/", Class: storage.Auxiliary},
 	// A new secret ID comes with the deletion of expired ones, and must not hold with that.
-	{Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex, SecretID: describeSecret},
+	{
+		Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex, SecretID: describeSecret,
+		Admits: storage.Always,
+	},
 	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
 	{Prefix: "barred/", Class: storage.Auxiliary},
 	{Prefix: "destroyed/", Class: storage.Revocation, BarsAdoption: true},
@@ -19,6 +25,9 @@ var layout = &storage.Layout{Objects: []storage.Object{
 }, StoredNames: map[string]string{
 	"bind_secret_id": "unbound", "bound_cidr_list": "secret_id_bound_cidrs", "role_id": "padded_role_id",
 }}
+
+// needsNoSecretID reports whether the ID of a role is all that a login needs.
+func needsNoSecretID(role []byte) bool { return storage.Field[bool](role, "unbound") }
 
 func roleIndex(_ string, role []byte) string {
 	return roleIDKey(storage.Field[string](role, "role_id"))

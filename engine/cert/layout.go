@@ -4,7 +4,10 @@ import "github.com/tokengrove/grove/fsm/storage"
 
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: configKey, Class: storage.Credential},
-	{Prefix: "cert/", Class: storage.Credential, Policies: true, RolePath: "certs/", LowerCase: true},
+	{
+		Prefix: "cert/", Class: storage.Credential, Policies: true, RolePath: "certs/", LowerCase: true,
+		Admits: pinsClient, SecretFields: []string{"certificate"},
+	},
 	{Prefix: crlPrefix, Path: "crls/", Class: storage.Revocation},
 	{Prefix: crlPartPrefix, Path: "crls/", Class: storage.Revocation},
 	{Prefix: changeMarkKey, Class: storage.Auxiliary},
@@ -13,3 +16,9 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	"ocsp_servers_override": "servers", "ocsp_fail_open": "fail_open", "ocsp_query_all_servers": "all",
 	"ocsp_this_update_max_age": "max_age", "ocsp_max_retries": "retries",
 }}
+
+// pinsClient reports whether an entry trusts the certificates of clients, and not an authority.
+func pinsClient(entry []byte) bool {
+	t, err := parseTrusted(storage.Field[string](entry, "certificate"))
+	return err == nil && t.pinned
+}

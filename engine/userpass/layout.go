@@ -3,6 +3,9 @@ package userpass
 import "github.com/tokengrove/grove/fsm/storage"
 
 var layout = &storage.Layout{Objects: []storage.Object{
-	{Prefix: "user/", Class: storage.Credential, Policies: true, Path: "users/"},
+	{
+		Prefix: "user/", Class: storage.Credential, Policies: true, Path: "users/",
+		Admits: storage.Always, SecretFields: []string{"hash", "readmitted"},
+	},
 	{Prefix: "deleted/", Class: storage.Revocation, Tombstone: true, BarsAdoption: true},
 }, StoredNames: map[string]string{"password_hash": "hash"}}

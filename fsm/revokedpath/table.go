@@ -237,10 +237,8 @@ func mountOf(path string) string {
 
 // Revokes reports whether a token that was issued at path and version p is revoked.
 func (t *Table) Revokes(path string, p Version) bool {
-	for _, g := range t.lostRanges {
-		if g.contains(p) {
-			return true
-		}
+	if t.IsLost(p) {
+		return true
 	}
 	if ordered.Len(t.entries) == 0 || !p.Before(t.last) {
 		return false // issued after all revocations
@@ -283,6 +281,16 @@ type LostRange struct {
 const MaxLostRanges = 64
 
 func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Before(g.To) }
+
+// IsLost reports whether a restore has discarded the state of version p.
+func (t *Table) IsLost(p Version) bool {
+	for _, g := range t.lostRanges {
+		if g.contains(p) {
+			return true
+		}
+	}
+	return false
+}
 
 // LostAtStart reports whether the field Since of a lost range revokes a token with the version p
 // and the time of issue issued.

@@ -27,7 +27,7 @@ type Layouts struct{ Methods, Secrets map[string]Layout }
 // entry has both the password and the policies of a user.
 type Class uint8
 
-// The classes. The restore of a snapshot reverts all but Kept and Retired; see also Object.KeepCurrent.
+// The classes. The restore of a snapshot reverts the first three, except for Object.Admits and Object.KeepCurrent.
 const (
 	Definition Class = 0 // such as a role: a deletion holds, and a reverted edit is reported
 	Credential Class = 1 // an edit holds too, because others rely on the newest value
@@ -71,9 +71,17 @@ type Object struct {
 	// KeepCurrent is set for entries with the password of another system, which no restore turns back. It returns
 	// the restored entries that must change for that. The state of another cluster keeps its own passwords.
 	KeepCurrent func(Passwords) []PasswordEntry
+	// Admits reports whether an entry is a credential by itself, such as a user with its password. In the restore of a
+	// snapshot, such an entry stays deleted, and its JSON fields in SecretFields keep their present values. Without
+	// SecretFields, the whole entry does.
+	Admits       func(entry []byte) bool
+	SecretFields []string
 	// SecretID is set if the entries are credentials for logins that tokens obtain. Incidents list and delete them.
 	SecretID func(name string, entry []byte) SecretID
 }
+
+// Always is the Object.Admits of objects that are all credentials.
+func Always([]byte) bool { return true }
 
 // SecretID describes a stored credential with which its holder logs in.
 type SecretID struct {

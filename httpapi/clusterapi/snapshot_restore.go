@@ -18,7 +18,9 @@ import (
 )
 
 // restoreFields come from the query, because the body is the snapshot.
-var restoreFields = engine.Fields{"dry_run": engine.Boolean, ignoreArchive: engine.Boolean, revertPlugins: engine.Strings}
+var restoreFields = engine.Fields{
+	"dry_run": engine.Boolean, ignoreArchive: engine.Boolean, revertPlugins: engine.Strings, reviveCredentials: engine.Boolean,
+}
 
 // revertPlugins names the mounts of plugins whose storage goes back in a restore.
 const revertPlugins = "revert_plugins"
@@ -48,6 +50,7 @@ func (a *API) restoreFrom(rq *request.Context, o fsm.RestoreOptions) (*wire.Resp
 		return nil, apierror.BadRequest("rehearsal is no parameter: send the snapshot to sys/storage/raft/snapshot-rehearsal")
 	}
 	o.RevertPlugins = rq.Fields.Strings(revertPlugins)
+	o.ReviveCredentials = rq.Fields.Boolean(reviveCredentials)
 	if rq.Fields.Boolean("dry_run") {
 		return a.previewRestore(rq, o)
 	}
@@ -59,7 +62,7 @@ func (a *API) restoreFrom(rq *request.Context, o fsm.RestoreOptions) (*wire.Resp
 	if err != nil {
 		return nil, err
 	}
-	return wire.System(showRestore(rq, &c, "snapshot", o.Rehearsal)), nil
+	return wire.System(showEndedCredentials(rq, &c, o, showRestore(rq, &c, "snapshot", o.Rehearsal))), nil
 }
 
 // restorer is implemented by Snapshots that take all options of a restore.
@@ -71,7 +74,7 @@ type restorer interface {
 // restoreUpload restores the snapshot in the body of the request, or previews that.
 func (a *API) restoreUpload(rq *request.Context, o fsm.RestoreOptions, preview bool) (fsm.RestoreReport, error) {
 	body := wire.Upload(rq.Input.Writer, rq.Input.HTTP)
-	plain := len(o.RevertPlugins) == 0 && !o.Rehearsal
+	plain := len(o.RevertPlugins) == 0 && !o.Rehearsal && !o.ReviveCredentials
 	switch r, ok := a.Snapshots.(restorer); {
 	case plain && preview:
 		return a.Snapshots.PreviewRestore(rq.Ctx, body, o.Force)
@@ -79,7 +82,9 @@ func (a *API) restoreUpload(rq *request.Context, o fsm.RestoreOptions, preview b
 		return a.Snapshots.RestoreSnapshot(rq.Ctx, body, o.Force)
 	case o.Rehearsal && (!ok || rehearsalFeature.Missing(rq.Node)):
 		return fsm.RestoreReport{}, rehearsalFeature.Refusal()
-	case !ok || !rq.Node.SupportsVersion(fsm.CatalogVersion):
+	case o.ReviveCredentials && !ok:
+		return fsm.RestoreReport{}, apierror.BadRequest("%s: the storage of this node does not support it", reviveCredentials)
+	case !ok || (len(o.RevertPlugins) > 0 && !rq.Node.SupportsVersion(fsm.CatalogVersion)):
 		return fsm.RestoreReport{}, apierror.BadRequest("%s: this cluster has no plugins", revertPlugins)
 	case preview:
 		return r.PreviewRestoreWith(rq.Ctx, body, o)
@@ -127,7 +132,7 @@ func (a *API) previewRestore(rq *request.Context, o fsm.RestoreOptions) (*wire.R
 	if err != nil {
 		return nil, err
 	}
-	return wire.System(showPreview(rq, &c, "snapshot", o.Rehearsal)), nil
+	return wire.System(showEndedCredentials(rq, &c, o, showPreview(rq, &c, "snapshot", o.Rehearsal))), nil
 }
 
 // showPreview is showRestore for a dry run.
@@ -176,6 +181,8 @@ var effectWarnings = []struct {
 	{fsm.RestoreRemoves, "the restore deletes what was created since the snapshot", "the restore deletes from this cluster"},
 	{fsm.RestoreKeeps, "the restore keeps these as they are now", ""},
 	{fsm.RestoreOmits, "the restore does not bring these back", ""},
+	{fsm.RestoreEnded, "these credentials have ended since the snapshot, and only -revive-credentials " +
+		"(revive_credentials=true) brings them back", ""},
 }
 
 func warnOfAging(rq *request.Context, c *fsm.RestoreReport, source string) {

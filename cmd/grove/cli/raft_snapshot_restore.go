@@ -22,6 +22,7 @@ import (
 type restoreFlags struct {
 	planFlags
 	force         bool
+	revive        bool
 	s3            s3Flags
 	ignoreArchive ignoreArchiveFlag
 	revertPlugins nameList
@@ -35,13 +36,16 @@ func newSnapshotRestore(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "restore FILE", "Restore the state of the cluster from a snapshot",
 		cobra.ExactArgs(1), f.run)
 	c.Long = "Replace the state of the running cluster with a snapshot. " +
-		"Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
+		"Data and configuration go back. Credentials that have ended since stay ended, " +
+		"if the cluster's state descends from the snapshot. " +
 		"The cluster keeps its locks, signing keys, lockouts, audit devices, identity, members, peer certificates, " +
 		"join tokens, automatic snapshot settings, renewals and the passwords of databases. " +
 		"At a terminal, the command shows its plan and asks once. " + s3Help
 	f.s3.register(c)
 	f.ignoreArchive.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
+	c.Flags().BoolVar(&f.revive, "revive-credentials", false,
+		"also bring back the tokens, uses, keys, passwords, users and secret IDs that have ended since the snapshot")
 	c.Flags().Var(&f.revertPlugins, "revert-plugin", revertPluginHelp)
 	f.planFlags.register(c)
 	return c
@@ -129,6 +133,9 @@ func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client
 	}
 	if len(f.revertPlugins) > 0 {
 		query.Set("revert_plugins", strings.Join(f.revertPlugins, ","))
+	}
+	if f.revive {
+		query.Set("revive_credentials", "true")
 	}
 	if f.dryRun {
 		activity = "comparing"

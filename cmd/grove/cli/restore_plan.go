@@ -60,6 +60,7 @@ type restorePlan struct {
 	Lost     int       `json:"tokens_lost"`
 	Returned int       `json:"tokens_returned"`
 	Extended int       `json:"tokens_extended"`
+	Ended    int       `json:"credentials_ended"`
 	Tokens   []struct {
 		Accessor string
 		Name     string `json:"display_name"`
@@ -82,7 +83,7 @@ type restorePlan struct {
 
 // alarm matches the warnings that a plan repeats in full. It has rows of its own for the others.
 var alarm = lazyregexp.New(
-	`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|LEASES END|REHEARSAL|THE END OF|the last write|the leader runs)`)
+	`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|ENDED CREDENTIALS|LEASES END|REHEARSAL|THE END OF|the last write|the leader runs)`)
 
 // gapWarning matches the warnings of a dry run that has passed a gap.
 var gapWarning = lazyregexp.New(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)
@@ -198,6 +199,10 @@ func (p *restorePlan) sections(now time.Time) []planSection {
 	for _, t := range p.Tokens {
 		back = append(back, t.Accessor+"  "+t.Name)
 	}
+	ended := planSection{title: "Credentials that stay ended without -revive-credentials"}
+	if p.Ended > 0 {
+		ended.figures, ended.rows = []string{keyLine("credentials_ended", p.Ended)}, effectRows(p.Changes, fsm.RestoreEnded)
+	}
 	age := max(0, now.Sub(p.Time)).Round(time.Second)
 	return []planSection{
 		{
@@ -206,6 +211,7 @@ func (p *restorePlan) sections(now time.Time) []planSection {
 		},
 		{title: "Later edits that are undone", rows: effectRows(p.Rules, fsm.RestoreReverts, fsm.RestoreRemoves)},
 		{title: "Tokens and objects that work again", figures: returned, rows: back},
+		ended,
 		{title: fmt.Sprintf("Later changes, of which %d STILL HOLD and %d are undone", p.Kept, p.Undone), rows: p.laterRows()},
 		{title: "Kept as they are now", rows: effectRows(p.Changes, fsm.RestoreKeeps)},
 	}

@@ -262,8 +262,8 @@ func (a *rotationArea) Check(m *Machine) error {
 func (*rotationArea) BelongsTo() Side { return Data }
 func (*rotationArea) Scoped()         {}
 
-// changeOfTokenKey is the kind of the RestoreChange that names tokens by their accessors.
-const changeOfTokenKey = "token_key"
+// ChangeOfTokenKey is the kind of the RestoreChange that names tokens by their accessors.
+const ChangeOfTokenKey = "token_key"
 
 // CompareKeys adds to c the tokens for which the restored state m undoes a rotation or the early end
 // of an overlap. The operator must know them, because the key that works again has often been
@@ -277,7 +277,7 @@ func (m *Machine) CompareKeys(c *RestoreComparison) {
 		restored := m.Tokens.Rotations.Of(present.Token)
 		undoesRotation := restored == nil || restored.Key != present.Key
 		if undoesRotation || (restored.Overlaps(c.Now) && !present.Overlaps(c.Now)) {
-			c.Changes.Add(changeOfTokenKey, RestoreReverts, string(rec.Accessor))
+			c.Changes.Add(ChangeOfTokenKey, RestoreReverts, string(rec.Accessor))
 		}
 	}
 }

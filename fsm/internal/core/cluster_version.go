@@ -74,6 +74,7 @@ import (
 //   - NamedOnlyVersion: a token with named policies gets no others through its entity.
 //   - BatchFilterVersion: a revocation by filter, and a holder's lock by filter, stop batch tokens.
 //   - lockEscapeVersion: no change takes a token out of a lock.
+//   - EndedCredentialsVersion: the restore of a snapshot revives no credential that has ended.
 const ClusterVersion = 11
 
 // The changes of cluster version 1. Two more have no constant here, because the proposer checks

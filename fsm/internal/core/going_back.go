@@ -18,7 +18,7 @@ type Outcome interface {
 type Fate string
 
 // The fates. They apply only to a restore to a moment. The restore of a snapshot has no log, so it
-// keeps only what the areas take from the present state.
+// keeps only what it can take from the present state.
 const (
 	// TokensHold means that the tokens in the events of the command stay ended, used, renewed or
 	// rotated. The other effects of the command are undone.

@@ -222,13 +222,13 @@ func (t *revokedFilters) remove(r *RevokedFilter) {
 	}
 }
 
-// keepBatchLocks adds the present locks of holders to a restored state, as HolderLocks.Merge does.
-func (p *revokedPaths) keepBatchLocks(mg *RestoreMerge) {
-	for _, list := range ordered.All(mg.Present.RevokedPaths.filters.byHolder) {
+// keepBatchLocks adds the holders' locks of another state to a restored one, as HolderLocks.Merge does.
+func (m *Machine) keepBatchLocks(from revokedFilters) {
+	for _, list := range ordered.All(from.byHolder) {
 		for _, r := range list {
 			isKept := func(e *RevokedFilter) bool { return e.Version == r.Version && e.Own.Lock == r.Own.Lock }
-			if r.isLock() && !slices.ContainsFunc(p.filters.of(r.Holder), isKept) {
-				mg.Restored.KeepRevokedFilter(r)
+			if r.isLock() && !slices.ContainsFunc(m.RevokedPaths.filters.of(r.Holder), isKept) {
+				m.KeepRevokedFilter(r)
 			}
 		}
 	}

@@ -348,7 +348,7 @@ func (f FrozenMounts) Compare(c *RestoreComparison) {
 			restoredStore, presentStore := ordered.At(f.stores, mt.UUID), ordered.At(present.stores, mt.UUID)
 			restoredStore.Differences(presentStore, func(key string, inRestored, inPresent bool) {
 				if LayoutOf(c.Layouts, &mt).Find(key).Class != storage.Retired { // no operator manages retired entries
-					c.Changes.addEntry(&mt, key, EffectOf(inRestored, inPresent))
+					c.Changes.AddEntry(&mt, key, EffectOf(inRestored, inPresent))
 				}
 			})
 		}

@@ -70,13 +70,14 @@ func (mg *RestoreMerge) KeepOffboardings(stamp identity.Stamp) {
 	}
 	if len(offboarded) > 0 {
 		m.RevokedPaths.keep(entries, m)
-		m.Tokens.revokeOwnedBy(offboarded)
+		m.Tokens.revokeOwnedBy(offboarded, func(forest.Token) {})
 		m.Dedup.Answers.DropAllUsedUp() // their stored answers may contain secrets of these entities
 	}
 }
 
-// revokeOwnedBy revokes the tokens that count for one of the entities. It reads every token.
-func (ts *Tokens) revokeOwnedBy(entities map[string]bool) {
+// revokeOwnedBy revokes the tokens that count for one of the entities, and passes each to note. It reads
+// every token.
+func (ts *Tokens) revokeOwnedBy(entities map[string]bool, note func(forest.Token)) {
 	var owned []forest.Ref
 	ts.Forest.WalkAlive(ts.Meta.At, func(ref forest.Ref) bool {
 		if HasEntityIn(ts.Forest.Token(ref).Login(), entities) {
@@ -85,6 +86,7 @@ func (ts *Tokens) revokeOwnedBy(entities map[string]bool) {
 		return true
 	})
 	for _, ref := range owned {
+		note(ts.Forest.Token(ref))
 		ts.Forest.Revoke(ref)
 	}
 }

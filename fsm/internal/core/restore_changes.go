@@ -51,6 +51,7 @@ const (
 	RestoreRemoves RestoreEffect = "removed" // it was created since, and is deleted
 	RestoreKeeps   RestoreEffect = "kept"    // it keeps its present value, against the snapshot
 	RestoreOmits   RestoreEffect = "omitted" // it is in the snapshot, and does not come back
+	RestoreEnded   RestoreEffect = "ended"   // the snapshot has a credential that has ended since, and it stays ended
 )
 
 // EffectOf returns the effect on an object that differs between the restored and the present state.

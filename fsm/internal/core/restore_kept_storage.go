@@ -62,10 +62,10 @@ func (t *MountTable) keepStorage(mg *RestoreMerge) {
 		ordered.At(present.Stores, mt.UUID).Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
 			switch old := s.Find(key); {
 			case !mg.SameCluster && !restored[mt.UUID]:
-				mg.Kept.addEntry(&mt, key, RestoreRemoves)
+				mg.Kept.AddEntry(&mt, key, RestoreRemoves)
 			case mg.SameCluster && (old.Version == 0 || !bytes.Equal(old.Value, e.Value)):
 				s, hasKept = s.Put(key, e), true
-				mg.Kept.addEntry(&mt, key, RestoreKeeps)
+				mg.Kept.AddEntry(&mt, key, RestoreKeeps)
 			}
 			return true
 		})
@@ -106,8 +106,8 @@ func (m *Machine) isPathTaken(key string) bool {
 	return m.Namespaces.Table.Child(home, segment) != nil
 }
 
-// addEntry adds an entry of a mount's storage.
-func (cs *RestoreChanges) addEntry(mt *mount.Mount, key string, effect RestoreEffect) {
+// AddEntry adds an entry of a mount's storage.
+func (cs *RestoreChanges) AddEntry(mt *mount.Mount, key string, effect RestoreEffect) {
 	key = strings.TrimPrefix(key, storage.KeptPrefix)
 	segment, _, _ := strings.Cut(key, "/")
 	cs.Add(mt.Type+"/"+segment, effect, mt.Path+key)

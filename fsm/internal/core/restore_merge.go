@@ -12,6 +12,7 @@ import (
 // snapshot, or a point-in-time restore.
 type Way struct {
 	Preview   bool // only a preview: areas skip the work that does not affect access
+	Revive    bool // the credentials of a snapshot work again, even if the present state knows that they have ended
 	Promotion bool // a standby takes over the state of its primary
 	Complete  bool // the state that the standby takes over has all log entries of the primary
 	// RealNow is the real time of a promotion that continues the primary's cluster time, and otherwise 0. Such

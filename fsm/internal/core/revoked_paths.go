@@ -55,7 +55,7 @@ func (p *revokedPaths) Merge(mg *RestoreMerge) {
 	p.AddLostRange(revokedpath.LostRange{From: from, To: mg.Restored.StateVersion(), At: mg.Restored.Meta.At})
 	if mg.SameCluster {
 		p.keepJoins(mg)
-		p.keepBatchLocks(mg)
+		mg.Restored.keepBatchLocks(mg.Present.RevokedPaths.filters)
 	}
 }
 
@@ -83,8 +83,8 @@ func (p revokedPaths) Rows() []RowSet {
 	}
 }
 
-// Compare adds the paths and filters that were revoked since the snapshot. Their batch tokens from
-// before the snapshot work again. These are not stored, so the report cannot name them.
+// Compare adds the paths and filters that were revoked since the snapshot, and whose batch tokens work
+// again. These are not stored, so the report cannot name them.
 func (p revokedPaths) Compare(c *RestoreComparison) {
 	if c.Restored.header.Salt != c.Present.header.Salt {
 		return
@@ -96,7 +96,7 @@ func (p revokedPaths) Compare(c *RestoreComparison) {
 	}
 	for _, e := range present.All() {
 		if revokedUntil[e.Prefix].Before(e.Version) && !isJoin(e) {
-			c.Changes.Add("batch_tokens_of_path", RestoreReturns, e.Prefix)
+			c.Changes.Add(changeOfBatchPath, RestoreReturns, e.Prefix)
 		}
 	}
 	kept := map[revokedpath.Version]bool{}
@@ -105,7 +105,7 @@ func (p revokedPaths) Compare(c *RestoreComparison) {
 	}
 	for _, r := range present.filters.rows() {
 		if !kept[r.Version] && !r.isLock() {
-			c.Changes.Add("batch_tokens_of_filter", RestoreReturns, r.Filter)
+			c.Changes.Add(ChangeOfBatchFilter, RestoreReturns, r.Filter)
 		}
 	}
 }

@@ -14,6 +14,9 @@ func Merge(m, now *core.Machine, way core.Way) RestoreReport {
 		return mergeAreas(m, now, way, nil)
 	}
 	keepRenewals(m, now, m.Meta.At)
+	if !way.Revive && now.Meta.Supports(core.EndedCredentialsVersion) && now.DescendsFrom(m) {
+		return mergeKeepingEnds(m, now, way)
+	}
 	return mergeAreas(m, now, way, keepPasswords(m, now, false))
 }
 

@@ -34,6 +34,8 @@ type RestoreReport struct {
 	// Aged is how much earlier than by real time the deadlines of the snapshot end, because the time of
 	// this cluster, or that at the end of an archive, has run ahead since and cannot go back.
 	Aged time.Duration `json:"aged,omitempty"`
+	// KeepsEnded reports that the restore of a snapshot leaves ended what has ended since; see core.RestoreEnded.
+	KeepsEnded bool `json:"keeps_ended,omitempty"`
 	// Effects is nil if the leader runs a release that does not report them.
 	Effects *RestoreEffects `json:"effects,omitempty"`
 	// Later is nil unless the restore is one to a moment; see Rewind.
@@ -100,6 +102,11 @@ func DescribeRestore(m *core.Machine, report *RestoreReport, present *core.Froze
 	describeTokens(&m.Tokens, report, present.Forest().LiveView(now), revived, now, limit)
 	c.CompareAreas()
 	m.CompareKeys(&c)
+	if report.KeepsEnded { // the state then lacks only the filters of holders that are gone, with their batch tokens
+		c.Changes = slices.DeleteFunc(c.Changes, func(change core.RestoreChange) bool {
+			return change.Kind == core.ChangeOfBatchFilter && change.Effect == core.RestoreReturns
+		})
+	}
 	showReport(report, c.Changes, m.Namespaces.Table.WithFormer(present.Namespaces()).Show)
 	slices.SortFunc(c.Changes, func(a, b core.RestoreChange) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), cmp.Compare(a.Effect, b.Effect))

@@ -246,6 +246,20 @@ func (rw *Rewind) followHistory() {
 	p.Meta.Events.Reset()
 }
 
+// returnToMoment takes followHistory back, so that the merge sees the copy as a snapshot of the moment.
+func (rw *Rewind) returnToMoment() {
+	p := rw.Past
+	p.Meta.Index, p.Meta.At, p.Restores.Last = rw.moment.Index, rw.moment.At, rw.restore
+	p.Meta.Events.Reset()
+}
+
+// endFreeRepeats keeps the used-up tokens of m from repeating their last requests past a later revocation.
+func endFreeRepeats(m *core.Machine) {
+	m.Dedup.Answers.DropAllUsedUp()
+	m.Tokens.Receipts.RevokeAll()
+	m.Tokens.Recent = nil
+}
+
 // Result returns the state at the moment with the later changes that hold so far. Only Merge
 // applies the removals, such as those of policies, mounts and rights of identities, and the changes of MFA.
 func (rw *Rewind) Result() (*core.Machine, error) {
@@ -283,14 +297,12 @@ func (rw *Rewind) Merge() (m *core.Machine, report RestoreReport, present *core.
 	rw.call(m.Hooks.RemovalsApplied)
 	rw.keepDeaths()
 	rw.call(m.Hooks.DeathsApplied)
-	if rw.later.Kept > 0 { // a used-up token must not repeat its last request past a revocation
-		m.Dedup.Answers.DropAllUsedUp()
-		m.Tokens.Receipts.RevokeAll()
-		m.Tokens.Recent = nil
+	if rw.later.Kept > 0 {
+		endFreeRepeats(m)
 	}
 	// The copy has the offboardings that hold. The merge would add the undone ones from this table.
 	rw.History.RevokedPaths = rw.History.RevokedPaths.OnlyJoins()
-	m.Meta.Index, m.Meta.At, m.Restores.Last = rw.moment.Index, rw.moment.At, rw.restore
+	rw.returnToMoment()
 	moment := m.StateVersion()
 	passwords := keepPasswords(m, rw.History, rw.hasAllEdits())
 	if report = mergeAreas(m, rw.History, core.Way{}, passwords); !rw.Config.AtEnd {

@@ -414,18 +414,22 @@ func (rw *Rewind) MatchRevived(text string, d filter.Dialect) (refs []forest.Ref
 }
 
 // keepDeaths ends the tokens that are dead in the history for any reason that is not undone, such as a
-// command in entries that are lost.
-func (rw *Rewind) keepDeaths() {
+// command in entries that are lost. It lists them.
+func (rw *Rewind) keepDeaths() (ended core.RestoreChanges) {
 	rw.reviveExpired()
 	rw.Step, rw.guardian = rewindStep{}, namespace.Root
 	isDead := func(ref forest.Ref) bool {
 		return rw.Revived[rw.Past.Tokens.Forest.Token(ref).Hash()] != revivedToken && rw.findInHistory(ref) == 0
 	}
 	dead := slices.DeleteFunc(rw.pastTokens(), func(ref forest.Ref) bool { return !isDead(ref) })
+	for _, ref := range dead {
+		ended.Add(core.ChangeOfToken, core.RestoreEnded, string(rw.AccessorOf(ref)))
+	}
 	if len(dead) > 0 && rw.keepOrphanings(isDead) {
 		dead = slices.DeleteFunc(rw.pastTokens(), func(ref forest.Ref) bool { return !isDead(ref) })
 	}
 	rw.EndTrees(LaterRevocation, "", dead...)
+	return ended
 }
 
 // keepOrphanings ends a dead token alone if one of its children lives in the history, as after a restore
@@ -443,17 +447,31 @@ func (rw *Rewind) keepOrphanings(isDead func(forest.Ref) bool) bool {
 	return len(parents) > 0
 }
 
-// keepTokenStates takes the deaths, uses and keys of the tokens from the history, where no log tells them.
-func (rw *Rewind) keepTokenStates() {
-	rw.keepDeaths()
-	for _, ref := range rw.pastTokens() {
-		if there := rw.findInHistory(ref); there != 0 {
-			rw.keepRotation(ref)
-			rec := rw.History.Tokens.Forest.Record(there)
-			if rw.lacksRenewal(ref, there) {
-				rec.Deadline = 0 // nobody has shortened the lifetime
-			}
-			rw.keepUses(&rec)
+// keepTokenStates takes the deaths, uses and keys of the tokens from the history, where no log tells them. It
+// lists the tokens that it changes.
+func (rw *Rewind) keepTokenStates() (ended core.RestoreChanges) {
+	ended = rw.keepDeaths()
+	keep := func(kind string, change func()) {
+		rw.Step.Kind = ""
+		if change(); rw.Step.Kind != "" {
+			ended.Add(kind, core.RestoreEnded, strings.TrimPrefix(rw.Step.Target, "token "))
 		}
 	}
+	for _, ref := range rw.pastTokens() {
+		there := rw.findInHistory(ref)
+		if there == 0 {
+			continue
+		}
+		keep(core.ChangeOfTokenKey, func() { rw.keepRotation(ref) })
+		own, theirs := rw.Past.Tokens.Forest.Token(ref), rw.History.Tokens.Forest.Token(there)
+		if own.Deadline() == theirs.Deadline() && own.UsesLeft() == theirs.UsesLeft() {
+			continue
+		}
+		rec := rw.History.Tokens.Forest.Record(there)
+		if rw.lacksRenewal(ref, there) {
+			rec.Deadline = 0 // nobody has shortened the lifetime
+		}
+		keep(core.ChangeOfTokenUses, func() { rw.keepUses(&rec) })
+	}
+	return ended
 }

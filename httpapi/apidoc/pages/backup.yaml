@@ -20,15 +20,20 @@ routes:
   - route: POST sys/storage/raft/snapshot
     summary: Replaces the state of the whole cluster by a snapshot of this cluster.
     description: |
-      **Tokens that were revoked or used up since the snapshot work again**, and newer tokens are
-      gone. The restore takes effect on all nodes at once, without a restart. The cluster keeps its
+      Data and configuration go back, and newer tokens are gone. Credentials that have ended since
+      [stay ended](../backups.md#credentials-stay-ended), if the cluster's state descends from the snapshot.
+      The restore takes effect on all nodes at once, without a restart. The cluster keeps its
       locks, signing keys, lockouts, nodes, join tokens, autopilot settings, audit devices and
       snapshot schedules.
     body: file
     parameters:
       dry_run: Only reports what the restore would change.
+      revive_credentials: Also brings back the tokens, uses, keys, passwords, users and secret IDs that have ended
+        since the snapshot.
     data:
       +: restore_report
+      credentials_ended: (integer; optional) The sum of the `changes` with the effect `ended`. It is missing if ended
+        credentials work again, and a warning then gives the reason.
     errors:
       400: The file is damaged or comes from another cluster. Nothing was changed.
 
@@ -206,10 +211,11 @@ objects:
       changes: (list of object; optional) The effects on other objects, each with their `kind`,
         their `count`, up to 200 `names`, and the `effect`. That is `returns` for deleted objects,
         `reverts` for changed ones, `removed` for new ones, `kept` for those that stay as they are,
-        or `omitted` for those that do not come back. The kind `batch_tokens_of_path` names revoked
-        paths, and offboarded entities as `:owner/ID`, whose earlier batch tokens work again. The kind
-        `batch_tokens_of_filter` does the same for revocations by filter. The kind
-        `token_key` names the accessors of tokens whose replaced keys work again.
+        `omitted` for those that do not come back, or `ended` for credentials that stay ended. The kind
+        `batch_tokens_of_path` names revoked paths, and offboarded entities as `:owner/ID`, in place of their
+        batch tokens. The kind `batch_tokens_of_filter` does the same for revocations by filter. The kinds
+        `token`, `token_uses` and `token_key` name the accessors of tokens that have ended, have lost uses or
+        lifetime, or have a new key.
       rehearsal: (boolean; optional) It is true if the restore begins a [rehearsal](../backups.md#rehearsing-a-restore).
       dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
       index: (integer; optional) The log index of the restore.
