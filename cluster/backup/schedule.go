@@ -291,7 +291,7 @@ func (f *quotaWriter) Write(b []byte) (int, error) {
 	}
 	if f.limited && uint64(len(b)) > f.room {
 		return 0, fmt.Errorf("local_max_space is too small: the retained snapshots use %d bytes, "+
-			"and the new one does not fit", f.used)
+			"and the new one does not fit: raise it, or lower retain", f.used)
 	}
 	f.room -= min(f.room, uint64(len(b)))
 	return f.file.Write(b)

@@ -33,7 +33,7 @@ func writeSchedule(rq *request.Context) (*wire.Response, error) {
 		PathPrefix: rq.Fields.Text("path_prefix"), FilePrefix: "vault-snapshot",
 	}
 	var err error
-	if s.Retain, err = readRetain(rq); err != nil {
+	if s.Retain, err = readRetain(rq, s.Interval); err != nil {
 		return nil, err
 	}
 	engine.Set(rq.Fields, "file_prefix", &s.FilePrefix)
@@ -53,9 +53,20 @@ func writeSchedule(rq *request.Context) (*wire.Response, error) {
 	return nil, err
 }
 
-// readRetain returns how many snapshots a schedule keeps. Without the field, that number stays as it is or as it was
-// before the schedule's deletion, because the default would delete the existing snapshots.
-func readRetain(rq *request.Context) (retain uint32, err error) {
+// scheduleRetention is how far back the snapshots of a schedule reach, unless it names their number.
+const scheduleRetention = 7 * 24 * time.Hour
+
+// defaultRetain returns the number of snapshots in scheduleRetention. It is at least 2, so that the first snapshot
+// after a mistake does not replace the last good one.
+func defaultRetain(interval time.Duration) uint32 {
+	interval = min(max(interval, time.Second), scheduleRetention)
+	return uint32(min(max((scheduleRetention+interval-1)/interval, 2), fsm.MaxRetain))
+}
+
+// readRetain returns how many snapshots a schedule keeps. Without the field, that number never shrinks, even if the
+// schedule was deleted meanwhile, because that would delete existing snapshots. It grows to the default in a new
+// schedule, and in one that has kept at least the default and now gets a shorter interval.
+func readRetain(rq *request.Context, interval time.Duration) (retain uint32, err error) {
 	if rq.Fields.Has("retain") {
 		// Like Vault's, the decoder reads true as 1 and "030" as 24.
 		n, sent := rq.Fields.Integer("retain"), fmt.Sprint(rq.Input.Data["retain"])
@@ -65,8 +76,20 @@ func readRetain(rq *request.Context) (retain uint32, err error) {
 		return uint32(max(0, min(n, fsm.MaxRetain+1))), nil
 	}
 	err = rq.Barrier() // another node may just have written the schedule
-	rq.Cluster().View(func(v fsm.ClusterView) { retain = v.Maintenance().LastRetain(rq.Fields.Text("name")) })
-	return max(retain, 1), err
+	var old fsm.Schedule
+	var exists bool
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		old, exists = v.Maintenance().Schedule(rq.Fields.Text("name"))
+		retain = v.Maintenance().LastRetain(rq.Fields.Text("name"))
+	})
+	if exists && retain < defaultRetain(old.Interval) {
+		return retain, err
+	}
+	if interval < scheduleRetention/fsm.MaxRetain {
+		rq.Advise("this schedule keeps less than a week, because it keeps at most %d snapshots: add a schedule with "+
+			"a longer interval", fsm.MaxRetain)
+	}
+	return max(retain, defaultRetain(interval)), err
 }
 
 // readFolderFields completes a schedule that saves on the leader's machine.

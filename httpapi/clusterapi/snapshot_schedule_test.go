@@ -19,7 +19,7 @@ func TestAutomaticSnapshots(t *testing.T) {
 	s.Get(rootID, config+"/daily").Want(404)
 	s.Get(rootID, status+"daily").Want(404)
 	s.Post(rootID, config+"/daily", obj{"interval": "24h", "path_prefix": "/backup", "storage_type": "local"}).Want(204)
-	s.Get(rootID, config+"/daily").Want(200).Is("data.interval", 86400).Is("data.retain", 1).Is("data.path_prefix", "/backup").
+	s.Get(rootID, config+"/daily").Want(200).Is("data.interval", 86400).Is("data.retain", 7).Is("data.path_prefix", "/backup").
 		Is("data.file_prefix", "vault-snapshot").Is("data.storage_type", "local").Is("data.local_max_space", 0)
 	s.Post(rootID, config+"/daily", obj{"interval": 60, "retain": "7", "path_prefix": "/b", "file_prefix": "g", "storage_type": "local", "local_max_space": 1000}).Want(204)
 	s.Get(rootID, config+"/daily").Want(200).Is("data.interval", 60).Is("data.retain", 7).Is("data.file_prefix", "g").Is("data.local_max_space", 1000)
@@ -65,6 +65,39 @@ func TestAutomaticSnapshotsRefused(t *testing.T) {
 	s.Get(rootID, "sys/storage/raft/snapshot-auto/config/x").Want(404)
 }
 
+func TestScheduleWithoutRetainKeepsAWeek(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	for name, tc := range map[string]struct {
+		earlier  obj
+		deleted  bool
+		interval string
+		want     int
+	}{
+		"hourly":                 {interval: "1h", want: 168},
+		"an-uneven-interval":     {interval: "5h", want: 34},
+		"monthly":                {interval: "720h", want: 2},
+		"beyond-the-limit":       {interval: "5s", want: fsm.MaxRetain},
+		"a-shorter-interval":     {earlier: obj{"interval": "24h"}, interval: "1h", want: 168},
+		"a-longer-interval":      {earlier: obj{"interval": "1h"}, interval: "24h", want: 168},
+		"a-stored-smaller-count": {earlier: obj{"interval": "24h", "retain": 1}, interval: "1h", want: 1},
+		"after-a-deletion":       {earlier: obj{"interval": "24h", "retain": 1}, deleted: true, interval: "24h", want: 7},
+	} {
+		config, folder := "sys/storage/raft/snapshot-auto/config/"+name, obj{"path_prefix": "/backup", "storage_type": "local"}
+		if tc.earlier != nil {
+			s.Post(rootID, config, apitest.Merged(folder, tc.earlier)).Want(204)
+		}
+		if tc.deleted {
+			s.Delete(rootID, config).Want(204)
+		}
+		for range 2 {
+			s.Post(rootID, config, apitest.Merged(folder, obj{"interval": tc.interval})).Want(204)
+			s.Get(rootID, config).Want(200).Is("data.retain", tc.want)
+		}
+	}
+}
+
 func TestOnlyAnExplicitRetainShortensTheRetention(t *testing.T) {
 	t.Parallel()
 	const config = "sys/storage/raft/snapshot-auto/config/daily"
@@ -89,7 +122,7 @@ func TestOnlyAnExplicitRetainShortensTheRetention(t *testing.T) {
 	}
 	s.Get(rootID, config).Want(200).Is("data.retain", 30)
 	s.Delete(rootID, config).Want(204)
-	s.Post(rootID, config, write(nil)).Want(204)
+	s.Post(rootID, config, write(obj{"interval": "24h"})).Want(204)
 	s.Get(rootID, config).Want(200).Is("data.retain", 30)
 	s.Post(rootID, config, write(obj{"retain": 2})).Want(204)
 	s.Get(rootID, config).Want(200).Is("data.retain", 2)

@@ -19,7 +19,7 @@ func TestBackups(t *testing.T) {
 	}
 	u.get("/ui/backups/new").want(200, "Secret access key")
 	form := url.Values{
-		"name": {"<hourly>"}, "interval": {"1h"}, "retain": {"7"}, "storage_type": {"aws-s3"}, "aws_s3_endpoint": {store.URL},
+		"name": {"<hourly>"}, "interval": {"1h"}, "storage_type": {"aws-s3"}, "aws_s3_endpoint": {store.URL},
 		"aws_access_key_id": {s3test.AccessKeyID}, "aws_secret_access_key": {s3test.SecretKey},
 	}
 	u.post("/ui/backups/new", form).want(400, "want the name of a bucket", store.URL).wantNo(s3test.SecretKey)

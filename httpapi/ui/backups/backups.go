@@ -109,7 +109,7 @@ func (e *editor) render(c *page.Context) error {
 
 func showNew(c *page.Context) error {
 	e := newEditor("", nil)
-	e.Form.Prefill(map[string]any{"interval": "24h", "retain": "7"})
+	e.Form.Prefill(map[string]any{"interval": "24h"})
 	return e.render(c)
 }
 

@@ -8,7 +8,8 @@ var scheduleSchema = &engine.Schema{Replaces: true, Groups: []engine.Group{
 		{Name: "storage_type", Kind: engine.Text, Default: "aws-s3", Choices: []string{"aws-s3", "local"}},
 		{Name: "interval", Kind: engine.Seconds, Help: "For example 30m or 24h. A plain number counts seconds."},
 		// It has no default, which an emptied input would send.
-		{Name: "retain", Kind: engine.Integer, Help: "The oldest is deleted after a new one is verified."},
+		{Name: "retain", Kind: engine.Integer,
+			Help: "A new schedule keeps a week by default. The oldest is deleted after a new one is verified."},
 		{Name: "path_prefix", Kind: engine.Text,
 			Help: "A folder in the bucket, or an absolute path on the leader's machine."},
 		{Name: "file_prefix", Kind: engine.Text, Default: "vault-snapshot"},
