@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/internal/enroll"
 	"github.com/tokengrove/grove/cluster/internal/join"
 	"github.com/tokengrove/grove/cluster/internal/keys"
@@ -17,6 +18,7 @@ type admission struct {
 	joiner     *join.Joiner
 	enrollment *enroll.Server
 	unsealKeys *keys.UnsealKeys
+	restores   *backup.Service
 	raft       *localraft.Handle
 	reads      *readindex.Service
 	barrier    func(context.Context) error
@@ -55,10 +57,10 @@ func (a *admission) RetryJoin(ctx context.Context, api, token string, nonVoter b
 // SubmitUnsealKey gives one unseal key to a node that has found a cluster through Config.Join or
 // Join. The last required key makes the node join. The keys stay in memory, and are never sent. A
 // wrong key is Invalid and does not affect the others. A member ignores the key, unless it waits
-// for the unseal keys of a restored snapshot, or for the new ones of an unfinished rekey.
+// for the unseal keys of an uploaded or restored snapshot, or for the new ones of an unfinished rekey.
 func (a *admission) SubmitUnsealKey(ctx context.Context, key string) error {
 	if a.raft.Get() != nil {
-		return a.unsealKeys.Submit(ctx, key)
+		return a.submitToMember(ctx, key)
 	}
 	err := a.joiner.SubmitUnsealKey(ctx, key)
 	if a.raft.Get() == nil {
@@ -68,10 +70,26 @@ func (a *admission) SubmitUnsealKey(ctx context.Context, key string) error {
 	return nil
 }
 
+// submitToMember prefers a pending restore. A key that does not belong to it may serve another purpose.
+func (a *admission) submitToMember(ctx context.Context, key string) error {
+	if err := a.unsealKeys.CheckTakesKeys(); err != nil {
+		return err
+	}
+	err := a.restores.SubmitUnsealKey(ctx, key, a.unsealKeys.Submit)
+	if err != backup.ErrOtherKey {
+		return err
+	}
+	if st := a.unsealKeys.Status(); st.Restored || st.RekeyUnfinished {
+		return a.unsealKeys.Submit(ctx, key)
+	}
+	return err
+}
+
 // ResetUnsealKeys discards the keys that SubmitUnsealKey has collected.
 func (a *admission) ResetUnsealKeys() {
 	a.joiner.ResetUnsealKeys()
 	a.unsealKeys.Reset()
+	a.restores.ResetUnsealKeys()
 }
 
 // AdmissionStatus describes the unseal keys of this node's cluster. On a node without a cluster, it
@@ -82,6 +100,7 @@ func (a *admission) AdmissionStatus() fsm.AdmissionStatus {
 		st = a.joiner.UnsealStatus()
 	} else {
 		st = a.unsealKeys.Status()
+		a.restores.DescribePending(&st)
 		if st.Threshold == 0 && a.reads.StateAge() == fsm.UnknownAge { // a new member has not received the state yet
 			offered := a.joiner.UnsealStatus()
 			st.Shares, st.Threshold = offered.Shares, offered.Threshold

@@ -34,7 +34,8 @@ func (b *backups) SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error) 
 }
 
 // RestoreSnapshot replaces the state of the whole cluster with a snapshot. After an Invalid or
-// Unavailable error nothing was restored. See backup.Service.Restore.
+// Unavailable error nothing was restored. If the report has AwaitsKeys, SubmitUnsealKey completes the
+// restore. See backup.Service.Restore.
 func (b *backups) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
 	return b.RestoreSnapshotWith(ctx, body, fsm.RestoreOptions{Force: force})
 }

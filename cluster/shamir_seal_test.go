@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/snapshot"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -143,13 +144,13 @@ func initSealed(t *testing.T, name string) (*cluster.Node, []byte) {
 	return n, keys[0]
 }
 
-// restoreFrom restores a new snapshot of source on n.
+// restoreFrom restores the state of source on n, from a snapshot in clear as earlier releases have saved it.
 func restoreFrom(t *testing.T, n, source *cluster.Node) {
 	t.Helper()
 	var file bytes.Buffer
-	image, err := source.SaveSnapshot(ctx)
+	image, err := source.Freeze()
 	if err == nil {
-		err = image.Write(&file)
+		err = snapshot.Write(&file, image)
 	}
 	if err == nil {
 		_, err = n.RestoreSnapshot(ctx, &file, true)
@@ -168,7 +169,7 @@ func wantSnapshotOpensWith(t *testing.T, n *cluster.Node, keys map[string][]byte
 	}
 	for name, key := range keys {
 		target, _ := initSealed(t, "target")
-		restoreFrom(t, target, n)
+		uploadLocked(t, target, backupOf(t, n))
 		err := target.SubmitUnsealKey(ctx, hex.EncodeToString(key))
 		if _, openErr := target.Keys().Open(secret, nil); err != nil || openErr != nil {
 			t.Errorf("the %s key: got %v, %v, want the secret", name, err, openErr)
@@ -248,6 +249,7 @@ func TestDirectoryInClearTakesNoKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	restoreFrom(t, n, source)
+	uploadLocked(t, n, backupOf(t, source))
 	n.Close()
 	n = openNode(t, cluster.Config{DataDir: dir, Seal: seal.NewShamirKeeper(nil, rand.Reader)})
 	checkError(t, n.SubmitUnsealKey(ctx, hex.EncodeToString(key)), "is not sealed")

@@ -331,7 +331,7 @@ func (w *wiring) wireBackups() {
 		MembershipLock: w.members.ChangeLock(), TransferLock: w.transfer.RestoreLock(),
 		FlushArchive: w.archiver.FlushBeforeRestore, NoteRestore: w.archiver.NoteRestore,
 		AdoptKeys: w.keys.Seal.AdoptDataKeys, CompleteKeys: w.keys.Data.CompleteRestored,
-		HoldsSealKey: w.keys.Seal.Holds, DiskKey: w.peers.TLS.DiskKey,
+		HoldsSealKey: w.keys.Seal.Holds, DiskKey: w.peers.TLS.DiskKey, Seals: w.keys,
 		TickFromReserve: w.forwarder.TickFromReserve, CheckRestoreRoom: n.checkRestoreRoom, DrainPlugins: n.drainPlugins,
 	})
 }
@@ -445,7 +445,7 @@ func (w *wiring) wireNode() {
 	}
 	n.admission = &admission{
 		founder: w.founder, joiner: w.joiner, enrollment: w.enrollServer, unsealKeys: w.keys.Unseal,
-		raft: w.raft, reads: w.reads, barrier: n.Barrier,
+		raft: w.raft, reads: w.reads, barrier: n.Barrier, restores: w.backup,
 	}
 	n.memberAdmin = memberAdmin{
 		raft: w.raft, replica: w.replica, leader: w.leader, members: w.members, transfer: w.transfer, guards: w.guards,

@@ -32,8 +32,19 @@
 // The first row names the cluster version. If this build does not know that version, it cannot
 // decode the other rows: Inspect verifies only the checksums, and Read fails with ErrVersion.
 //
+// An encrypted snapshot has the same layout, and these rows:
+//
+//	header   only the cluster version
+//	kind 0   the Envelope, in the first block
+//	kind 0*  pieces of a ciphertext, which decrypts to a plain snapshot
+//
+// Inspect verifies it without a key, and Read fails with ErrEncrypted. Package cluster/archive has the
+// cryptography.
+//
 // # Decisions
 //
+//   - An encrypted snapshot is no new version of the format, so that the command line of an earlier
+//     release still verifies, saves and uploads it.
 //   - The checksum covers the compressed bytes. A zstd frame header has a bit that no decoder
 //     reads, so a checksum over the rows would accept a file in which it is flipped.
 //   - Rows are in the order of creation, parents before children, so that reading can link them.

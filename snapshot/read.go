@@ -36,6 +36,8 @@ type Info struct {
 	Rows           uint64
 	ByKind         map[fsm.RowKind]uint64
 	SHA256         [sha256.Size]byte
+	// Encrypted reports that the rows are pieces of a ciphertext; see Open.
+	Encrypted bool
 }
 
 // newer reports whether the rows are those of a newer release, which this build cannot decode.
@@ -43,7 +45,7 @@ func (i *Info) newer() bool { return i.ClusterVersion > fsm.ClusterVersion }
 
 // Read restores a new machine from a plain snapshot or an archive. It reads r to the end and
 // verifies checksums, row order and invariants. An I/O error of r is passed on, and matches neither
-// ErrCorrupt nor ErrVersion.
+// ErrCorrupt nor ErrVersion. An encrypted snapshot is ErrEncrypted.
 //
 // Blocks are read, decoded and inserted concurrently. Rows are always inserted in file order, so
 // the result does not depend on scheduling.
@@ -64,6 +66,9 @@ func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 			"and this build supports up to version %d; "+
 			"the file is intact, and that release can read it: %w",
 			ErrVersion, info.ClusterVersion, fsm.ClusterVersion, fsm.ErrClusterVersion)
+	}
+	if info.Encrypted {
+		return info, nil, ErrEncrypted
 	}
 	m, checks, err := restorer.Link()
 	if err == nil {
@@ -112,9 +117,7 @@ func scanRows(r io.Reader, restorer *fsm.Restorer) (Info, error) {
 		return Info{}, err
 	}
 	defer z.Close()
-	r = Unpack(r)
-	s := scanner{file: r, sum: sha256.New(), info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: restorer}
-	s.in = io.TeeReader(r, s.sum)
+	s := newScanner(Unpack(r), restorer)
 	if err := s.header(); err != nil {
 		return s.info, err
 	}
@@ -142,6 +145,12 @@ type scanner struct {
 	pool blockPool
 
 	restorer *fsm.Restorer // may be nil
+}
+
+func newScanner(file io.Reader, restorer *fsm.Restorer) *scanner {
+	s := &scanner{file: file, sum: sha256.New(), info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: restorer}
+	s.in = io.TeeReader(file, s.sum)
+	return s
 }
 
 // blocks reads blocks up to the end mark or an error, and decodes each in its own goroutine. It
@@ -176,8 +185,8 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 	return out
 }
 
-// useRows passes the rows of a block to the restorer and counts them. The rows of a newer release are
-// only counted.
+// useRows passes the rows of a block to the restorer and counts them. The rows of a newer release, and
+// encrypted ones, are only counted.
 func (s *scanner) useRows(b *block) error {
 	for rows := b.rows; len(rows) > 0; {
 		kind := rows[0].kind
@@ -188,9 +197,10 @@ func (s *scanner) useRows(b *block) error {
 		var err error
 		if s.info.Rows == 0 && kind == fsm.RowHeader {
 			s.info.ClusterVersion, err = fsm.HeaderVersion([]byte(rows[0].body))
+			s.info.Encrypted = isEncrypted(rows)
 		}
 		switch {
-		case err != nil || s.info.newer():
+		case err != nil || s.info.newer() || s.info.Encrypted:
 		case kind == fsm.RowToken && b.tokenErr != nil:
 			err = b.tokenErr
 		case s.restorer == nil: // the rows are only counted

@@ -22,6 +22,15 @@ const blockSize = 1 << 20
 // replaces a good one. The output is valid only if Write returns nil. Write may run while the machine
 // applies entries, and compresses on at most half of the processors.
 func Write(w io.Writer, f *fsm.Frozen) error {
+	return writeFile(w, func(add rowFunc) error { return encodeRows(f, add) })
+}
+
+// rowFunc takes the header (kind and length) and the body of a row. Both slices are valid only until it
+// returns.
+type rowFunc func(head, body []byte) error
+
+// writeFile writes a snapshot with the rows that produce adds.
+func writeFile(w io.Writer, produce func(add rowFunc) error) error {
 	sum := sha256.New()
 	out := io.MultiWriter(w, sum)
 	blocks, err := newBlockWriter(out, max(1, runtime.GOMAXPROCS(0)/2))
@@ -34,7 +43,7 @@ func Write(w io.Writer, f *fsm.Frozen) error {
 		return err
 	}
 	var rows uint64
-	err = encodeRows(f, func(head, body []byte) error {
+	err = produce(func(head, body []byte) error {
 		if len(body) > maxRow {
 			return fmt.Errorf("a row of kind %d has %d bytes, the limit is %d", head[0], len(body), maxRow)
 		}
@@ -81,13 +90,15 @@ func WriteRows(w io.Writer, f *fsm.Frozen) error {
 	})
 }
 
-// encodeRows yields the header (kind and length) and the CBOR body of every row. Both slices are
-// valid only until yield returns.
-func encodeRows(f *fsm.Frozen, yield func(head, body []byte) error) error {
+// encodeRows yields every row of a state.
+func encodeRows(f *fsm.Frozen, yield rowFunc) error {
 	var head []byte
 	return f.Encoded(func(kind fsm.RowKind, body []byte) error {
-		head = append(head[:0], byte(kind))
-		head = binary.AppendUvarint(head, uint64(len(body)))
+		head = appendRowHead(head[:0], kind, body)
 		return yield(head, body)
 	})
+}
+
+func appendRowHead(dst []byte, kind fsm.RowKind, body []byte) []byte {
+	return binary.AppendUvarint(append(dst, byte(kind)), uint64(len(body)))
 }

@@ -120,14 +120,9 @@ func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 	for _, key := range keys.Seal {
 		a.learn(key)
 	}
-	for i, text := range keys.Unseal {
-		share, err := shamir.Parse(text)
-		if err != nil {
-			return fmt.Errorf("%w: unseal key %d is malformed: %v", ErrLocked, i+1, err)
-		}
-		if !slices.Contains(a.shares, share) {
-			a.shares = append(a.shares, share)
-		}
+	var err error
+	if a.shares, err = parseShares(keys.Unseal); err != nil {
+		return err
 	}
 	switch problems, err := a.loadKeys(ctx, keyring.SealID{}); {
 	case err != nil:

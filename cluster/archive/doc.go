@@ -1,4 +1,5 @@
-// Package archive stores the log of a cluster in a bucket or a folder, and replays it.
+// Package archive stores the log of a cluster in a bucket or a folder, and replays it. It also
+// encrypts single backups with the same keys (backup.go).
 //
 // # Contract
 //

@@ -296,7 +296,7 @@ func (a *Archive) loadKeys(ctx context.Context, wanted keyring.SealID) (problems
 			if err != nil && !isDamage(err) {
 				return nil, err
 			} else if err == nil {
-				if len(a.sharesOf(f)) > 0 {
+				if len(f.sharesAmong(a.shares)) > 0 {
 					a.sharesFit.Store(true)
 				}
 				key, err = a.openKeyFile(ctx, f)
@@ -318,9 +318,9 @@ func (a *Archive) loadKeys(ctx context.Context, wanted keyring.SealID) (problems
 	return problems, nil
 }
 
-// sharesOf returns the reader's unseal keys that belong to a key file.
-func (a *Archive) sharesOf(f keyFile) []shamir.Share {
-	return slices.DeleteFunc(slices.Clone(a.shares), func(s shamir.Share) bool {
+// sharesAmong returns the unseal keys that belong to the key file.
+func (f *keyFile) sharesAmong(shares []shamir.Share) []shamir.Share {
+	return slices.DeleteFunc(slices.Clone(shares), func(s shamir.Share) bool {
 		return !slices.Contains(f.Fingerprints, s.Fingerprint())
 	})
 }
@@ -342,7 +342,7 @@ func (a *Archive) openKeyFile(ctx context.Context, f keyFile) (seal.Key, error) 
 		}
 		return key, err
 	}
-	shares := a.sharesOf(f)
+	shares := f.sharesAmong(a.shares)
 	if len(shares) == 0 {
 		return seal.Key{}, nil
 	} else if len(shares) < int(f.Threshold) {

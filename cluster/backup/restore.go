@@ -212,7 +212,7 @@ func readSnapshot(file *spool, mem *memory.Reservation) (*fsm.Machine, error) {
 func decodeSnapshot(r io.Reader, mem *memory.Reservation) (*fsm.Machine, error) {
 	m, err := snapshot.Read(mem.Meter(bufio.NewReaderSize(r, 1<<20)))
 	switch {
-	case errors.Is(err, snapshot.ErrVersion):
+	case errors.Is(err, snapshot.ErrVersion), errors.Is(err, snapshot.ErrEncrypted):
 		return nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
 	case errors.Is(err, snapshot.ErrCorrupt):
 		return nil, rpc.RefusedError(fmt.Sprintf("invalid snapshot, nothing was changed: %v", err))
@@ -372,11 +372,8 @@ func (svc *Service) checkRestorable(m, now *fsm.Machine, how Installation) error
 		return rpc.RefusedError("the snapshot is not restored: " + why)
 	case now.Maintenance().Archive().Role != fsm.RolePrimary && !how.Promotion:
 		return rpc.RefusedError("the snapshot is not restored: this cluster is a standby, so restore it on the primary")
-	case why != "" && !how.Force && how.Rehearsal: // the advice below would drop the rehearsal
-		return rpc.RefusedError("the snapshot is not restored: " + why + "; to rehearse it anyway, add -force (force=true)")
 	case why != "" && !how.Force:
-		return rpc.RefusedError("the snapshot is not restored: " + why +
-			"; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
+		return rpc.RefusedError("the snapshot is not restored: " + why + forceAdvice(how.Rehearsal))
 	case why != "" && !how.Promotion: // a promotion checks that before it stops the primary
 		if err := CheckAging(m, now, svc.cfg.Now()); err != nil {
 			return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v. "+
@@ -384,9 +381,7 @@ func (svc *Service) checkRestorable(m, now *fsm.Machine, how Installation) error
 		}
 	}
 	if m.ClusterVersion() > now.ClusterVersion() {
-		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is of cluster version %d, "+
-			"and this cluster is at version %d until all its servers run a newer release",
-			m.ClusterVersion(), now.ClusterVersion()))
+		return rpc.RefusedError("the snapshot is not restored: " + newerVersion(m.ClusterVersion(), now))
 	}
 	if n := fsm.CountUnrevocableLeases(m, now); n > 0 && !how.Promotion {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, "+
@@ -394,6 +389,20 @@ func (svc *Service) checkRestorable(m, now *fsm.Machine, how Installation) error
 			"revoke them first, and wait until `sys/grove/revocations` is empty", n))
 	}
 	return nil
+}
+
+// forceAdvice ends the refusal of another cluster's snapshot.
+func forceAdvice(rehearsal bool) string {
+	if rehearsal { // snapshot-force would drop the rehearsal
+		return "; to rehearse it anyway, add -force (force=true)"
+	}
+	return "; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)"
+}
+
+// newerVersion is the reason for refusing a snapshot of a later cluster version.
+func newerVersion(version uint32, now *fsm.Machine) string {
+	return fmt.Sprintf("it is of cluster version %d, and this cluster is at version %d until all its servers run "+
+		"a newer release", version, now.ClusterVersion())
 }
 
 // maxAging is the loss of lifetime that the state of another cluster may suffer. It allows for the steps with

@@ -26,7 +26,14 @@ func (svc *Service) Preview(
 	}
 	defer mem.Release()
 	defer func() { err = mem.Explain(err) }()
-	m, err := decodeSnapshot(body, mem)
+	content, locked, err := svc.openUpload(ctx, body, o)
+	if err != nil {
+		return report, err
+	}
+	if locked != nil {
+		return previewLocked(locked, content)
+	}
+	m, err := decodeSnapshot(content, mem)
 	if err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}

@@ -39,7 +39,8 @@ type restoreHeader struct {
 
 // Restore replaces the state of the running cluster with a snapshot. It works on any member. It
 // first reads all of body, without a timeout, and the leader verifies the whole file before
-// restoring it. After an Invalid or Unavailable error nothing was restored.
+// restoring it. After an Invalid or Unavailable error nothing was restored. The same holds for a report
+// with AwaitsKeys, until SubmitUnsealKey has enough keys.
 func (svc *Service) Restore(ctx context.Context, body io.Reader, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
 	if svc.cfg.Raft.Get() == nil {
 		return fsm.RestoreReport{}, localraft.NoClusterError()
@@ -50,7 +51,19 @@ func (svc *Service) Restore(ctx context.Context, body io.Reader, o fsm.RestoreOp
 	}
 	defer svc.uploadSem.Release()
 	// Unpack here, because leaders of an earlier release cannot read archives.
-	file, err := svc.spoolUpload(snapshot.Unpack(body))
+	content, locked, err := svc.openUpload(ctx, body, o)
+	if err != nil {
+		return fsm.RestoreReport{}, err
+	}
+	if locked != nil {
+		return svc.awaitKeys(locked, content, o)
+	}
+	return svc.restorePlain(ctx, content, o)
+}
+
+// restorePlain restores a snapshot that is neither packed nor encrypted.
+func (svc *Service) restorePlain(ctx context.Context, content io.Reader, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
+	file, err := svc.spoolUpload(content)
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
@@ -125,7 +138,7 @@ func (svc *Service) spoolUpload(r io.Reader) (*spool, error) {
 		return nil, fsm.Errorf(fsm.Unavailable, "cannot store the snapshot in the data directory, and nothing was "+
 			"restored: %v", path.Err)
 	case errors.Is(err, snapshot.ErrCorrupt):
-		return nil, fsm.Errorf(fsm.Invalid, "invalid snapshot, nothing was changed: %v", err)
+		return nil, invalidSnapshot(err)
 	}
 	return nil, fsm.Errorf(fsm.Invalid, "the snapshot upload was interrupted after %d bytes; nothing was restored: %v",
 		size, err)

@@ -11,6 +11,12 @@
 // serves no read index and every replica shows the previous state, so no client sees a state that
 // could still vanish.
 //
+// # Encryption
+//
+// A cluster with a seal encrypts its backups (encryption.go). The node that receives one decrypts it, and the
+// leader gets a plain snapshot. If that node lacks the keys, the restore waits there for the backup's unseal
+// keys (pending_restore.go).
+//
 // # Retention
 //
 // Retention orders snapshots by log index, and counts at most one interval between two bases of the
@@ -71,6 +77,7 @@ type Config struct {
 	RPC      *rpc.Transport
 	Proposer *propose.Proposer
 	Keys     Keys
+	Seals    Seals
 	Memory   *memory.Account
 	DataDir  string
 	Now      func() time.Time // cluster time
@@ -114,6 +121,7 @@ type Service struct {
 	scheduleMu sync.Mutex      // held while this node takes automatic snapshots
 	calls      detach.Detacher // to the folders and buckets of schedules
 	saved      sync.Map        // whether a scheduled snapshot has succeeded, by name, until this process deletes it
+	pending    pendingRestore
 
 	engineLayouts atomic.Value // storage.Layouts
 }
@@ -175,18 +183,29 @@ func (svc *Service) export(ctx context.Context, tick tickFunc) (fsm.SnapshotExpo
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable,
 			"%d snapshots are already being saved on this node: try again later", maxSaves)
 	}
+	sealKey := svc.sealKeyID()
 	f, err := svc.freezeBetweenEntries(ctx, tick)
+	var encryption *archive.Backup
+	if err == nil {
+		encryption, err = svc.newEncryption(f, sealKey)
+	}
 	if err != nil {
 		svc.saveSem.Release()
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "nothing was saved, try again: %v", err)
 	}
 	release := sync.OnceFunc(svc.saveSem.Release)
 	context.AfterFunc(ctx, release) // the caller may never call Write
+	writeState := func(w io.Writer) error {
+		return snapshot.Write(snapshotstore.NewWriter(w, svc.cfg.Tasks.Done()), f)
+	}
 	h := f.Header()
 	return fsm.SnapshotExport{ID: snapshotID(h), Index: h.Index, At: h.At, Write: func(w io.Writer) error {
 		defer release()
 		return snapshot.Export(w, h, func(w io.Writer) error {
-			return snapshot.Write(snapshotstore.NewWriter(w, svc.cfg.Tasks.Done()), f)
+			if encryption == nil {
+				return writeState(w)
+			}
+			return encryption.Write(w, writeState)
 		})
 	}}, nil
 }

@@ -12,6 +12,10 @@ import (
 // start.
 const SpoolPattern = "upload-*.tmp"
 
+// spoolContext is the context of a spool's encryption. It is not the file's name, because a spool may become
+// the pending restore.
+const spoolContext = "spool"
+
 // spool is a snapshot in a temporary file of the data directory. The node's disk key encrypts the file,
 // if there is one.
 type spool struct {
@@ -35,7 +39,7 @@ func (svc *Service) newSpool(write func(io.Writer) error) (*spool, error) {
 
 func (svc *Service) fillSpool(f *os.File, write func(io.Writer) error) (*io.SectionReader, error) {
 	key, buffered := svc.cfg.DiskKey(), bufio.NewWriterSize(f, 1<<20)
-	w := key.NewWriter(buffered, f.Name())
+	w := key.NewWriter(buffered, spoolContext)
 	if err := write(w); err != nil {
 		return nil, err
 	}
@@ -49,7 +53,7 @@ func (svc *Service) fillSpool(f *os.File, write func(io.Writer) error) (*io.Sect
 	if err != nil {
 		return nil, err
 	}
-	return key.NewReader(io.NewSectionReader(f, 0, size), f.Name())
+	return key.NewReader(io.NewSectionReader(f, 0, size), spoolContext)
 }
 
 func (s *spool) remove() { closeAndRemove(s.file) }

@@ -62,6 +62,12 @@ func (a *API) restoreFrom(rq *request.Context, o fsm.RestoreOptions) (*wire.Resp
 	if err != nil {
 		return nil, err
 	}
+	if c.AwaitsKeys {
+		rq.Warn("SEALED DATA CANNOT BE READ, so nothing is restored yet. Within 24 hours, give this node %d unseal "+
+			"keys of the snapshot's cluster with `grove operator unseal`. The last key restores the snapshot.",
+			c.Keys.UnsealThreshold)
+		return wire.System(showLocked(rq, &c, o.Rehearsal)), nil
+	}
 	return wire.System(showEndedCredentials(rq, &c, o, showRestore(rq, &c, "snapshot", o.Rehearsal))), nil
 }
 
@@ -132,7 +138,25 @@ func (a *API) previewRestore(rq *request.Context, o fsm.RestoreOptions) (*wire.R
 	if err != nil {
 		return nil, err
 	}
+	if c.AwaitsKeys {
+		rq.Warn("SEALED DATA WOULD BE UNREADABLE: the snapshot is encrypted, so a restore would wait for %d unseal "+
+			"keys of its cluster. For a plan, give them to this dry run with -keys-file.", c.Keys.UnsealThreshold)
+		data := showLocked(rq, &c, o.Rehearsal)
+		data["dry_run"] = true
+		return wire.System(data), nil
+	}
 	return wire.System(showEndedCredentials(rq, &c, o, showPreview(rq, &c, "snapshot", o.Rehearsal))), nil
+}
+
+// showLocked returns what a restore and its preview know of a snapshot that the cluster cannot open.
+func showLocked(rq *request.Context, c *fsm.RestoreReport, rehearsal bool) map[string]any {
+	warnOfOtherSystems(rq, c, rehearsal)
+	data := restoreData(rq.Clock().Calendar(), c, rehearsal)
+	for _, unknown := range []string{"tokens", "tokens_returned", "tokens_lost"} {
+		delete(data, unknown)
+	}
+	data["awaits_keys"] = true
+	return data
 }
 
 // showPreview is showRestore for a dry run.

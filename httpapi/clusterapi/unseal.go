@@ -99,7 +99,7 @@ func (a *API) admissionStatus() fsm.AdmissionStatus {
 	return a.Admission.AdmissionStatus()
 }
 
-// unseal gives a key to a node that waits to join, or that has restored a snapshot which it cannot
+// unseal gives a key to a node that waits to join, or that has received a snapshot which it cannot
 // decrypt. A member also takes keys for a migration and for an unfinished rekey, and ignores others.
 func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 	key := strings.TrimSpace(rq.Fields.Text("key"))
@@ -124,7 +124,7 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		}
 	case st.Initialized && !current && a.isKeyOf(presentKeys(rq).Next, key):
 		// Only a quorum finishes a rekey. The status says that it is unfinished.
-	case st.Initialized && (admission.Restored || admission.RekeyUnfinished):
+	case st.Initialized && (admission.Restored || admission.RestorePending || admission.RekeyUnfinished):
 		if err := a.submitReplacingKey(rq, key, admission); err != nil {
 			return nil, err
 		}
@@ -151,7 +151,8 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 // set replaces the keys of the cluster.
 func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.AdmissionStatus) error {
 	next := presentKeys(rq).Next
-	if st.Restored && st.Progress+1 >= st.Threshold || a.isKeyOf(next, key) && st.Progress+1 >= int(next.Threshold) {
+	ofSnapshot := st.Restored || st.RestorePending
+	if (ofSnapshot && st.Progress+1 >= st.Threshold) || (a.isKeyOf(next, key) && st.Progress+1 >= int(next.Threshold)) {
 		if err := a.requireArchiveForKeys(rq); err != nil {
 			return err
 		}
@@ -159,7 +160,7 @@ func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.Admissi
 	if err := a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey); err != nil {
 		return err
 	}
-	if a.admissionStatus().Progress > 0 || !st.Restored && a.admissionStatus().RekeyUnfinished {
+	if a.admissionStatus().Progress > 0 || (!ofSnapshot && a.admissionStatus().RekeyUnfinished) {
 		return nil
 	}
 	if a.isRefusedKey(rq, key) {
@@ -228,7 +229,10 @@ func describeAdmission(body map[string]any, st fsm.AdmissionStatus) {
 	if st.RekeyUnfinished {
 		addWarning(body, unfinishedRekeyWarning)
 	}
-	if st.Restored {
+	if st.RestorePending {
+		addWarning(body, "an uploaded snapshot is not restored yet: give this node the unseal keys of that snapshot "+
+			"with `grove operator unseal`. The last key replaces the state of the cluster")
+	} else if st.Restored {
 		addWarning(body, "the secrets of a restored snapshot cannot be read yet: "+
 			"give this node the unseal keys of that snapshot with `grove operator unseal`")
 	}

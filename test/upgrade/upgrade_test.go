@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -327,9 +328,9 @@ func (c *cluster) clusterVersion(backup string) uint32 {
 		c.t.Fatal(err)
 	}
 	defer file.Close()
-	state, err := snapshot.Read(file)
-	if err != nil {
+	info, _, err := snapshot.ReadInfo(file)
+	if err != nil && !errors.Is(err, snapshot.ErrEncrypted) {
 		c.t.Fatal(err)
 	}
-	return state.ClusterVersion()
+	return info.ClusterVersion
 }

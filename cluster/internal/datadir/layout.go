@@ -37,7 +37,7 @@ const (
 	rewrite = `(\.rewriting|\.rewritten)?`
 
 	topFile = `(acknowledged|credentials\.json|grove\.json|raft\.db|log-conflict|state-conflict|` +
-		`initialize\.json|generate-root\.key)`
+		`initialize\.json|generate-root\.key|pending-restore)`
 	logFolder      = `wal` + rewrite
 	snapshotFolder = `snapshots/` + number + `-` + number + `-[1-9]\d{4,}(\.tmp)?` + rewrite // term, index, milliseconds
 	standbyFolder  = `standby/\d+-[0-9a-f]{16}`

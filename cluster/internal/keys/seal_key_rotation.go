@@ -349,7 +349,7 @@ func (s *SealKeys) AdoptDataKeys(ctx context.Context, snapshot *fsm.Machine, giv
 		if err == nil {
 			keys = keys.With(key)
 		} else if !errors.Is(err, seal.ErrNoService) {
-			if err := s.checkRestoreWithoutSeal(ctx, snapshot, err); err != nil {
+			if err := s.checkRestoreWithoutSeal(ctx, wrapped, snapshot.SnapshotKeys(), err); err != nil {
 				return err
 			}
 		}
@@ -363,11 +363,13 @@ func (s *SealKeys) AdoptDataKeys(ctx context.Context, snapshot *fsm.Machine, giv
 
 // checkRestoreWithoutSeal decides about a snapshot whose seal key a key service has failed to unwrap. The restore
 // may go on if the service works but has another key, and the snapshot's unseal keys can take its place.
-func (s *SealKeys) checkRestoreWithoutSeal(ctx context.Context, snapshot *fsm.Machine, failure error) error {
-	keeper, wrapped := s.cfg.Seal, snapshot.Keyring().Wrapped
+func (s *SealKeys) checkRestoreWithoutSeal(
+	ctx context.Context, wrapped keyring.WrappedKey, keys fsm.SnapshotKeys, failure error,
+) error {
+	keeper := s.cfg.Seal
 	var remedy string
 	switch {
-	case snapshot.SnapshotKeys().UnsealThreshold == 0:
+	case keys.UnsealThreshold == 0:
 		remedy = "No recovery keys open this snapshot, so it needs that key of the service, or a new cluster that has " +
 			"the seal key as its seal_key_file"
 	case wrapped.Type != keeper.Type():

@@ -117,14 +117,22 @@ func (u *UnsealKeys) MemberProof() (pki.Proof, error) {
 // Submit gives one unseal key to a member. The member ignores it, unless it waits for the keys of a
 // restored snapshot, or for the new ones of an unfinished rekey.
 func (u *UnsealKeys) Submit(ctx context.Context, key string) error {
-	if u.cfg.Seal.WantsUnsealKeys() && !u.shamirSeal.inUse() {
-		return errNotSealedYet
+	if err := u.CheckTakesKeys(); err != nil {
+		return err
 	}
 	present := u.Present()
 	if f, err := Fingerprint(key); err == nil && present.Next.Lists(f) {
 		return u.submitNextKey(ctx, present, key)
 	}
 	return u.restoreUnsealer.submit(ctx, key)
+}
+
+// CheckTakesKeys returns an error while keys must open nothing on this member.
+func (u *UnsealKeys) CheckTakesKeys() error {
+	if u.cfg.Seal.WantsUnsealKeys() && !u.shamirSeal.inUse() {
+		return errNotSealedYet
+	}
+	return nil
 }
 
 // Reset discards the keys that Submit and MigrateWithKey have collected.

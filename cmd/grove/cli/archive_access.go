@@ -56,14 +56,11 @@ func (f *accessFlags) fields(s *session, args []string) (map[string]any, error) 
 	case location != "":
 		fields["storage_type"], fields["path_prefix"] = "local", location
 	}
-	keys, err := f.readKeys(s)
-	if err == nil && len(keys) == 0 && f.keysFile.Changed {
-		return nil, errors.New("-keys-file has given no key: want one unseal key or seal key on each line")
-	}
+	keys, err := s.readKeysFlag(f.keysFile)
 	byField := map[string][]string{}
 	for _, key := range keys {
 		name := "unseal_keys"
-		if strings.HasPrefix(key, "gsk.") {
+		if isSealKey(key) {
 			name = "seal_keys"
 		}
 		byField[name] = append(byField[name], key)
@@ -90,8 +87,19 @@ func (f *accessFlags) addBucket(s *session, fields map[string]any, location stri
 	return nil
 }
 
-func (f *accessFlags) readKeys(s *session) (keys []string, err error) {
-	if file := f.keysFile.Value.String(); file == "" {
+func isSealKey(key string) bool { return strings.HasPrefix(key, "gsk.") }
+
+// readKeysFlag returns the keys that a flag -keys-file names.
+func (s *session) readKeysFlag(flag *pflag.Flag) ([]string, error) {
+	keys, err := s.readKeys(flag.Value.String())
+	if err == nil && len(keys) == 0 && flag.Changed {
+		return nil, errors.New("-keys-file has given no key: want one unseal key or seal key on each line")
+	}
+	return keys, err
+}
+
+func (s *session) readKeys(file string) (keys []string, err error) {
+	if file == "" {
 		return nil, nil
 	} else if file != "-" {
 		text, err := textfile.Read(file)

@@ -13,6 +13,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/outfile"
 	"github.com/tokengrove/grove/cmd/grove/output"
@@ -45,8 +46,11 @@ func newSnapshotSave(env *process.Env) *cobra.Command {
 			if outfile.Is(args[0], env.Stdout) {
 				messages = env.Stderr
 			}
-			_, err = fmt.Fprintf(messages, "Success! Saved and verified %s: %d rows, SHA-256 %x\n",
-				args[0], info.Rows, info.SHA256)
+			content := fmt.Sprintf("%d rows", info.Rows)
+			if info.Encrypted {
+				content = "encrypted"
+			}
+			_, err = fmt.Fprintf(messages, "Success! Saved and verified %s: %s, SHA-256 %x\n", args[0], content, info.SHA256)
 			return err
 		})
 	c.Long = "Save the state of the cluster. A regular file is replaced only after the whole snapshot is verified. " +
@@ -139,18 +143,20 @@ func finishProgressBar(bar io.Writer) {
 }
 
 func newSnapshotInspect(env *process.Env) *cobra.Command {
-	f := &s3Flags{}
+	f, keys := &s3Flags{}, &snapshotKeysFlag{}
 	c := clientCommand(env, "inspect FILE", "Verify a snapshot and summarize its content",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
-			return s.inspectSnapshot(f, args[0])
+			return s.inspectSnapshot(f, keys, args[0])
 		})
-	c.Long = "Verify a snapshot and summarize its content. " + s3Help
+	c.Long = "Verify a snapshot and summarize its content. " +
+		"Without its keys, an encrypted snapshot shows only its origin, its time and the keys that open it. " + s3Help
 	f.register(c)
+	keys.register(c)
 	return c
 }
 
 // inspectSnapshot restores the file in memory, which is the only proof that it can be restored.
-func (s *session) inspectSnapshot(flags *s3Flags, file string) error {
+func (s *session) inspectSnapshot(flags *s3Flags, keys *snapshotKeysFlag, file string) error {
 	f, size, err := flags.openSnapshot(s, file)
 	if err != nil {
 		return fmt.Errorf("inspecting the snapshot: %w", err)
@@ -160,11 +166,38 @@ func (s *session) inspectSnapshot(flags *s3Flags, file string) error {
 		return fmt.Errorf("%s is from a data directory with the seal \"shamir\", and is encrypted for its node: "+
 			"inspect the result of `grove operator raft snapshot save` instead", file)
 	}
-	info, m, err := snapshot.ReadInfo(io.NewSectionReader(f, 0, size))
+	source, err := keys.open(s, f, size)
+	if err != nil {
+		return fmt.Errorf("inspecting %s: %w", file, err)
+	}
+	content, err := source.read()
+	if err != nil {
+		return fmt.Errorf("inspecting %s: %w", file, err)
+	}
+	info, m, err := snapshot.ReadInfo(content)
+	if errors.Is(err, snapshot.ErrEncrypted) && source.backup != nil {
+		return s.printEnvelope(source.backup, info, size)
+	}
+	if err == nil && source.unlocked { // the SHA-256 stays that of `snapshot save`
+		var outer snapshot.Info
+		outer, err = snapshot.Inspect(io.NewSectionReader(f, 0, size))
+		info.SHA256, info.Encrypted = outer.SHA256, true
+	}
 	if err != nil {
 		return fmt.Errorf("inspecting %s: %w", file, err)
 	}
 	return s.printSnapshotSummary(info, m, size)
+}
+
+// printEnvelope prints what an encrypted snapshot shows without its keys.
+func (s *session) printEnvelope(b *archive.Backup, info snapshot.Info, size int64) error {
+	return s.printSnapshotFields(map[string]any{
+		"id": fmt.Sprintf("%s-%d", b.ClusterID, b.Index), "size": size, "index": b.Index, "version": info.Version,
+		"cluster_version": b.ClusterVersion, "time": b.At.Time().UTC().Format(time.RFC3339Nano),
+		"cluster_id": b.ClusterID, "live_tokens": b.LiveTokens, "sha256": fmt.Sprintf("%x", info.SHA256),
+		"encrypted": true, "seal_key_id": fmt.Sprintf("%x", b.OpensWith().SealKey),
+		"opens_with": describeKeys(b.OpensWith()),
+	})
 }
 
 func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size int64) error {
@@ -177,35 +210,37 @@ func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size 
 	if err != nil {
 		return err
 	}
-	h, counts := image.Header(), countsByName(info)
-	all := map[string]any{
+	h := image.Header()
+	return s.printSnapshotFields(map[string]any{
 		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": size, "index": h.Index, "version": info.Version,
 		"cluster_version": h.Version, "rows": info.Rows,
 		"time": h.At.Time().UTC().Format(time.RFC3339Nano), "cluster_id": h.ClusterID, "cluster_name": h.ClusterName,
-		"counts": counts, "live_tokens": m.Tokens().Count(h.At), "sha256": fmt.Sprintf("%x", info.SHA256),
+		"counts": countsByName(info), "live_tokens": m.Tokens().Count(h.At), "sha256": fmt.Sprintf("%x", info.SHA256),
 		"state_hash": fmt.Sprintf("%x", portable), "replica_hash": fmt.Sprintf("%x", whole),
 		"seal_key_id": fmt.Sprintf("%x", m.SnapshotKeys().SealKey), "opens_with": opensWith(m),
-	}
+		"encrypted": info.Encrypted,
+	})
+}
+
+func (s *session) printSnapshotFields(all map[string]any) error {
 	var rows []output.Row
 	for _, key := range []string{
 		"id", "size", "index", "version", "cluster_version", "time", "cluster_id", "cluster_name", "rows",
-		"live_tokens", "counts", "sha256", "state_hash", "replica_hash", "seal_key_id", "opens_with",
+		"live_tokens", "counts", "sha256", "state_hash", "replica_hash", "encrypted", "seal_key_id", "opens_with",
 	} {
-		value := all[key]
-		if key == "counts" {
+		value, known := all[key]
+		if counts, ok := value.(map[string]any); ok {
 			value = output.Pairs(counts)
 		}
-		rows = append(rows, output.Row{Key: key, Value: value})
+		if known {
+			rows = append(rows, output.Row{Key: key, Value: value})
+		}
 	}
 	return s.print.Object(all, rows)
 }
 
-// opensWith lists the alternatives that decrypt a snapshot on another cluster.
-func opensWith(m *fsm.Machine) string {
-	keys := m.SnapshotKeys()
-	if keys.SealKey.IsZero() {
-		return "no key: the snapshot has no encrypted data"
-	}
+// describeKeys lists the alternatives that decrypt a snapshot on another cluster.
+func describeKeys(keys fsm.SnapshotKeys) string {
 	text := "the seal key"
 	if keys.Seal != "" {
 		text += ", or the " + keys.Seal + " seal"
@@ -213,6 +248,16 @@ func opensWith(m *fsm.Machine) string {
 	if keys.UnsealThreshold > 0 {
 		text += fmt.Sprintf(", or %d unseal keys", keys.UnsealThreshold)
 	}
+	return text
+}
+
+// opensWith is describeKeys, and adds the keys of the secrets that the state has got from other clusters.
+func opensWith(m *fsm.Machine) string {
+	keys := m.SnapshotKeys()
+	if keys.SealKey.IsZero() {
+		return "no key: the snapshot has no encrypted data"
+	}
+	text := describeKeys(keys)
 	for _, id := range m.Keyring().ForeignSealKeys() {
 		if !slices.ContainsFunc(m.RestoredUnsealKeys(), func(k fsm.UnsealKeys) bool { return k.Escrow.ID == id }) {
 			text += fmt.Sprintf("; restored secrets need the seal key %x", id)

@@ -15,7 +15,6 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
-	"github.com/tokengrove/grove/snapshot"
 )
 
 // restoreFlags are the flags of `grove operator raft snapshot restore`.
@@ -24,6 +23,7 @@ type restoreFlags struct {
 	force         bool
 	revive        bool
 	s3            s3Flags
+	keys          snapshotKeysFlag
 	ignoreArchive ignoreArchiveFlag
 	revertPlugins nameList
 }
@@ -42,6 +42,7 @@ func newSnapshotRestore(env *process.Env) *cobra.Command {
 		"join tokens, automatic snapshot settings, renewals and the passwords of databases. " +
 		"At a terminal, the command shows its plan and asks once. " + s3Help
 	f.s3.register(c)
+	f.keys.register(c)
 	f.ignoreArchive.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
 	c.Flags().BoolVar(&f.revive, "revive-credentials", false,
@@ -57,19 +58,22 @@ func (f *restoreFlags) run(s *session, args []string) error {
 		return fmt.Errorf("restoring the snapshot: %w", err)
 	}
 	defer file.Close()
-	// Verify locally first, so that a corrupt file is not uploaded.
-	if _, err := snapshot.Inspect(io.NewSectionReader(file, 0, size)); err != nil {
+	source, err := f.keys.open(s, file, size)
+	if err == nil {
+		size, err = source.verify() // so that a corrupt file is not uploaded
+	}
+	if err != nil {
 		return fmt.Errorf("cannot restore %s: %w", args[0], err)
 	}
-	if err := f.confirm(s, file, size); err != nil {
+	if err := f.confirm(s, source, size); err != nil {
 		return err
 	}
 	f.warnUnasked(s)
-	a, err := f.upload(s, file, size)
+	a, err := f.upload(s, source, size)
 	if err != nil {
 		return fmt.Errorf("error restoring the snapshot: %w", err)
 	}
-	if f.showsPlan(s) {
+	if f.showsPlan(s) && !awaitsKeys(a) {
 		_, err := s.showPlan(a, false)
 		return err
 	}
@@ -78,6 +82,9 @@ func (f *restoreFlags) run(s *session, args []string) error {
 	}
 	return s.finishRestore(a)
 }
+
+// awaitsKeys reports whether the server could not open the snapshot, and so has no plan.
+func awaitsKeys(a *client.Response) bool { return a.Data()["awaits_keys"] == true }
 
 // finishRestore prints the report. It fails if the archive has stopped working during the restore.
 func (s *session) finishRestore(a *client.Response) error {
@@ -93,17 +100,20 @@ func (s *session) finishRestore(a *client.Response) error {
 }
 
 // confirm shows a person the plan, and asks. Other servers than Grove have no dry run, and so no plan.
-func (f *restoreFlags) confirm(s *session, file io.ReaderAt, size int64) error {
+func (f *restoreFlags) confirm(s *session, source *snapshotSource, size int64) error {
 	if !f.asks(s) {
 		return nil
 	}
 	preview := *f
 	preview.dryRun = true
-	a, err := preview.upload(s, file, size)
+	a, err := preview.upload(s, source, size)
 	if refusal, ok := errors.AsType[*client.APIError](err); ok && refusal.Status < http.StatusInternalServerError {
 		if _, path := refusal.Request(); strings.HasPrefix(path, snapshotPath) {
 			return fmt.Errorf("error restoring the snapshot: %w", err)
 		}
+	}
+	if err == nil && awaitsKeys(a) {
+		err = errors.New("the snapshot is encrypted, so a plan needs its keys in -keys-file")
 	}
 	if err == nil {
 		_, err = s.showPlan(a, true)
@@ -114,7 +124,7 @@ func (f *restoreFlags) confirm(s *session, file io.ReaderAt, size int64) error {
 	return s.confirmRestore()
 }
 
-func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client.Response, error) {
+func (f *restoreFlags) upload(s *session, source *snapshotSource, size int64) (*client.Response, error) {
 	path, activity := snapshotPath, "restoring"
 	query := url.Values{}
 	switch {
@@ -129,7 +139,8 @@ func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client
 	body := func() (io.ReadCloser, error) { // called again after a redirect
 		finishProgressBar(bar)
 		bar = s.newProgressBar(size, activity)
-		return io.NopCloser(io.TeeReader(io.NewSectionReader(file, 0, size), bar)), nil
+		content, err := source.read()
+		return io.NopCloser(io.TeeReader(content, bar)), err
 	}
 	if len(f.revertPlugins) > 0 {
 		query.Set("revert_plugins", strings.Join(f.revertPlugins, ","))

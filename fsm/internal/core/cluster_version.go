@@ -72,6 +72,7 @@ import (
 //
 // Version 11 is that of release 0.10.0:
 //   - NamedOnlyVersion: a token with named policies gets no others through its entity.
+//   - encryptedBackupVersion: a cluster with a seal encrypts its backups.
 //   - BatchFilterVersion: a revocation by filter, and a holder's lock by filter, stop batch tokens.
 //   - lockEscapeVersion: no change takes a token out of a lock.
 //   - EndedCredentialsVersion: the restore of a snapshot revives no credential that has ended.

@@ -31,6 +31,9 @@ type RestoreReport struct {
 	// that. Both are zero if the leader runs a release that does not report them.
 	Keys       SnapshotKeys `json:"keys,omitzero"`
 	Unreadable bool         `json:"unreadable,omitempty"`
+	// AwaitsKeys reports that the snapshot is encrypted, and is not restored until the node has its unseal keys.
+	// Only Cluster, Index, At, Keys and Unreadable accompany it.
+	AwaitsKeys bool `json:"awaits_keys,omitempty"`
 	// Aged is how much earlier than by real time the deadlines of the snapshot end, because the time of
 	// this cluster, or that at the end of an archive, has run ahead since and cannot go back.
 	Aged time.Duration `json:"aged,omitempty"`

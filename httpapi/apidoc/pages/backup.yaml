@@ -1,11 +1,10 @@
 title: Backups and encryption keys
 summary: Save and restore snapshots, schedule them, and rotate the keys that encrypt stored secrets.
 intro: |
-  A *snapshot* is a file with the whole state of the cluster. It has no tokens in clear, but
-  accessors, policies and metadata are readable. The secrets of login methods and lease engines are
-  encrypted with *data keys*, and those with the *seal key*. A snapshot carries that key only if
-  the cluster has a [seal](../seal.md), which encrypts it. Otherwise, save the output of `grove
-  operator seal-key`.
+  A *snapshot* is a file with the whole state of the cluster. A cluster with a
+  [seal](../seal.md) encrypts the whole file. Without a seal, accessors, policies and metadata are
+  readable, but no token is. In both cases, secrets are encrypted with *data keys*, and those with
+  the *seal key*. Another cluster needs [one of the snapshot's keys](../backups.md#keys-that-open-a-snapshot).
 parameters:
   name: (example daily) The name of the schedule.
 routes:
@@ -51,11 +50,12 @@ routes:
     like: POST sys/storage/raft/snapshot
     summary: Restores a snapshot, even if another cluster saved it.
     description: The cluster needs the `seal` block of the other one, or must have been initialized
-      with its seal key. Otherwise it cannot read the encrypted secrets. Afterwards, only the
+      with its seal key. Otherwise, send the snapshot's unseal keys to `sys/unseal` of the same node.
+      An encrypted snapshot waits there for up to 24 hours, and the last key restores it. Afterwards, only the
       tokens of the snapshot work.
     errors:
       400: The file is damaged, or it comes from another cluster and this cluster has open leases,
-        or the key service does not unwrap its seal key.
+        or the key service does not unwrap its seal key, or it is encrypted and nothing opens it.
 
   - route: POST sys/storage/raft/snapshot-auto/config/{name}
     summary: Creates or replaces a schedule, by which the leader saves snapshots in S3 or on its own
@@ -69,8 +69,8 @@ routes:
       path_prefix: The folder in the bucket, or for `local` the absolute path of a folder, which is
         required. Use a shared folder to keep the files of all leaders in one place.
       file_prefix: (default vault-snapshot) The start of the file names.
-      retain: (default 1) The number of files to keep. If it is omitted, a schedule keeps its number, also after
-        it was deleted. A boolean is refused, and so is a text such as `030` that could mean another number.
+      retain: The number of files to keep. If it is omitted, a new schedule keeps
+        [a week](../backups.md#scheduled-snapshots), and no schedule keeps fewer files than before. A boolean is refused, and so is a text such as `030` that could mean another number.
       local_max_space: (default 0) The number of bytes that the kept files may take. 0 means no
         limit. It applies only to `local`.
       aws_s3_bucket: The name of the bucket, which must exist. It is required for `aws-s3`.
@@ -189,9 +189,11 @@ objects:
   - name: restore_report
     summary: The effects of a restore. For a restore to a moment, the snapshot is the state at that moment.
     fields:
-      tokens: (integer) The number of live tokens after the restore.
-      tokens_returned: (integer) The number of those that did not work before it.
-      tokens_lost: (integer) The number of tokens that the snapshot does not have.
+      awaits_keys: (boolean; optional) It is true if the snapshot is encrypted, and the restore waits for its unseal
+        keys. The report then has no counts or lists.
+      tokens: (integer; optional) The number of live tokens after the restore.
+      tokens_returned: (integer; optional) The number of those that did not work before it.
+      tokens_lost: (integer; optional) The number of tokens that the snapshot does not have.
       archive_pending: (boolean; optional) It is true if the archive has not received the restore within 30
         seconds. With `ignore_archive`, there is only a warning.
       secrets_readable: (boolean) Whether this cluster can decrypt the secrets of the snapshot. If not,

@@ -71,7 +71,7 @@ routes:
     description: A [sealed node](../unseal-keys.md) starts with the last required key. A new node must have found its cluster through `retry_join` or
       `sys/storage/raft/join`. It joins with the last required key. On a member, the keys
       [open a restored snapshot](../backups.md#restoring-on-a-new-cluster) that the cluster cannot
-      decrypt. Without such a snapshot, the request succeeds and changes nothing. The response is that of `sys/seal-status`.
+      decrypt. If that snapshot is encrypted, the last key restores it. Without such a snapshot, the request succeeds and changes nothing. The response is that of `sys/seal-status`.
     parameters:
       key: One unseal key, in hexadecimal or base64. It is required without `reset`.
       reset: Discards the keys that the node has received.

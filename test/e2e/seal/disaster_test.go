@@ -68,6 +68,7 @@ func testBackupAroundARotation(t *testing.T, block string, env ...string) {
 // savedBackup is what an operator keeps, with the names of the secrets in it.
 type savedBackup struct {
 	file, sealKey string
+	encrypted     bool
 	secrets       []string // each has its name as its value
 }
 
@@ -81,7 +82,8 @@ func (c *cluster) takeBackup(earlier ...string) savedBackup {
 	if out := c.WantOutput(last, 0, "Saved", "operator", "raft", "snapshot", "save", b.file); strings.Contains(out, "seal key") {
 		c.T.Errorf("got a warning about a snapshot that unseal keys open:\n%s", out)
 	}
-	c.WantOutput(last, 0, "or 3 unseal keys", "operator", "raft", "snapshot", "inspect", b.file)
+	out := c.WantOutput(last, 0, "or 3 unseal keys", "operator", "raft", "snapshot", "inspect", "-format=json", b.file)
+	b.encrypted = strings.Contains(out, `"encrypted": true`)
 	return b
 }
 
@@ -89,13 +91,22 @@ func (c *cluster) restoreWithUnsealKeys(b savedBackup, root string, keys []strin
 	c.T.Helper()
 	nd := c.Nodes[len(c.Nodes)-1]
 	c.WantOutput(nd, 0, "WOULD BE UNREADABLE", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", b.file)
-	c.WantOutput(nd, 0, "give one node 3 unseal keys", "operator", "raft", "snapshot", "restore", "-force", b.file)
+	out := c.WantOutput(nd, 0, "node 3 unseal keys", "operator", "raft", "snapshot", "restore", "-force", b.file)
+	pending := strings.Contains(out, "nothing is restored yet")
+	if pending && !b.encrypted {
+		c.T.Errorf("got a restore that waits for the keys of a snapshot in clear:\n%s", out)
+	}
+	earlierRoot := c.Root
 	c.Root = root
 	c.WantOutput(nd, 2, "not one of the unseal keys", "operator", "unseal", strings.Repeat("02", 33))
 	c.unseal(nd, keys[4], keys[0])
 	c.WantOutput(nd, 0, "2/3", "operator", "unseal", keys[0])
 	c.wantSealStatus(nd, map[string]any{"t": 3.0, "n": 5.0, "progress": 2.0})
-	c.Expect(503, nd, "GET", "secret/data/"+b.secrets[0], root, nil)
+	if pending {
+		c.Expect(200, nd, "GET", "auth/token/lookup-self", earlierRoot, nil)
+	} else {
+		c.Expect(503, nd, "GET", "secret/data/"+b.secrets[0], root, nil)
+	}
 	c.unseal(nd, keys[2], keys[1])
 	c.wantSealStatus(nd, map[string]any{"progress": 0.0, "warnings": nil})
 	c.wantSecrets(b)

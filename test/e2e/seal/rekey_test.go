@@ -307,7 +307,9 @@ func TestRekeyNeverDiscardsTheSeal(t *testing.T) {
 // TestRekeyAfterARestore replaces the keys that seal a node before those of the snapshot are adopted.
 func TestRekeyAfterARestore(t *testing.T) {
 	t.Parallel()
-	old, snapshotKeys := startSealed(t, 1)
+	old := start(t, 1) // without a seal, so that the restore does not wait for the keys
+	old.storeKeptSecret()
+	snapshotKeys := e2etest.UnsealKeysIn(old.WantOutput(old.Nodes[0], 0, "", "operator", "rekey", "-key-shares=2"))
 	file := filepath.Join(t.TempDir(), "backup.snap")
 	old.WantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
 	old.Kill()

@@ -253,6 +253,8 @@ type AdmissionStatus struct {
 	// Restored is true while secrets of a restored snapshot cannot be read, because the unseal keys of
 	// that snapshot have not been entered yet.
 	Restored bool
+	// RestorePending is true while this node holds an encrypted snapshot, which its unseal keys will restore.
+	RestorePending bool
 	// RekeyUnfinished is true while both the present unseal keys and the new keys of a rekey unseal nodes.
 	RekeyUnfinished bool
 	// Shares and Threshold describe the unseal keys that the node waits for, or else those of its
