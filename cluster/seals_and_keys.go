@@ -75,8 +75,8 @@ func (a *keyAdmin) SealedByKeys(ctx context.Context) bool { return a.keys.Unseal
 // Fingerprint returns the fingerprint of an unseal key in hexadecimal or base64.
 func (*Node) Fingerprint(key string) (fsm.ShareFingerprint, error) { return keys.Fingerprint(key) }
 
-// MigrateWithKey gives one unseal key to this node, whose seal was changed to "shamir" in its
-// configuration. Once the node has enough keys, it stores its credentials under that seal. A node
+// MigrateWithKey gives one unseal key to this node, whose configuration has or implies the seal
+// "shamir". Once the node has enough keys, it stores its credentials under that seal. A node
 // that awaits no such migration ignores the key.
 func (a *keyAdmin) MigrateWithKey(ctx context.Context, key string) error {
 	return a.keys.Unseal.MigrateWithKey(ctx, key)

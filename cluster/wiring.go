@@ -145,13 +145,16 @@ func (w *wiring) wireLocalState(l net.Listener) {
 	w.sealMigration = keys.StartMigration(w.tasks.Context(), keys.MigrationConfig{
 		Logger: w.cfg.Logger, DataDir: w.cfg.DataDir, Seal: w.cfg.Seal, Credentials: w.peers.TLS,
 	})
+	sealedAtStart := len(w.cfg.Seal.KeySets()) > 0
 	a := w.cfg.Advertise
 	self := fsm.Member{
 		ID: w.identity.CurrentLocked().NodeID, ClusterAddr: cmp.Or(a.Cluster, l.Addr().String()), APIAddr: a.API,
 		Version: a.Version, Hostname: a.Hostname,
-		Sealed: w.cfg.Seal.WantsUnsealKeys() || len(w.cfg.Seal.KeySets()) > 0,
 	}
-	w.raft = localraft.New(localraft.Config{Tasks: w.tasks, Self: self, Multiplier: w.cfg.Multiplier})
+	w.raft = localraft.New(localraft.Config{
+		Tasks: w.tasks, Self: self, Multiplier: w.cfg.Multiplier,
+		Sealed: func() bool { return sealedAtStart || w.cfg.Seal.WantsUnsealKeys() },
+	})
 	w.memory = memory.NewAccount(memory.Config{Node: self.ID, Bytes: w.cfg.Memory})
 	w.replica = replica.New(replica.Config{
 		Logger: w.cfg.Logger, DataDir: w.cfg.DataDir, Closing: w.tasks.Done(), Spawn: w.tasks.Go,
@@ -390,6 +393,7 @@ func (w *wiring) wireLifecycle() {
 	})
 	w.founder = join.NewFounder(join.FounderConfig{
 		Identity: w.identity, Replica: w.replica, Guards: w.guards, Claim: w.claim, Runner: w.runner, Keys: w.keys,
+		Seal: w.cfg.Seal, HasClusterKey: w.peers.TLS.HasClusterKey(),
 		Propose: w.node.Propose, ProposeAndWait: w.node.proposeAndWait,
 	})
 	w.joiner = join.New(join.Config{

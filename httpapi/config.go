@@ -96,8 +96,11 @@ type Operations struct {
 	Ceremonies   Ceremonies // nil keeps each ceremony on the node that has started it
 	// SealNode makes the node refuse further requests and wait for unseal keys. It does not block.
 	SealNode func()
-	Peers    Peers        // nil makes the node count requests by itself
-	Tracer   phase.Tracer // nil turns tracing off
+	// ImpliesSeal reports whether the node has no seal yet, and takes the unseal keys as its seal at sys/init or in a
+	// migration. If it is nil, only a configured seal counts.
+	ImpliesSeal func() bool
+	Peers       Peers        // nil makes the node count requests by itself
+	Tracer      phase.Tracer // nil turns tracing off
 	// SealAPI, if set, replaces SealNode on a node that has no seal. It closes only the node's API.
 	SealAPI func()
 	Log     Log // must receive the lines of Config.Logger

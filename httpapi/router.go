@@ -112,7 +112,7 @@ func New(cfg Config) (http.Handler, error) {
 		Voters:          cfg.Voters,
 		Prober:          cfg.Prober,
 		Archive:         cfg.Archive,
-		UnsealKeys:      cfg.UnsealKeys, SealNode: cfg.SealNode, Ceremonies: cfg.Ceremonies,
+		UnsealKeys:      cfg.UnsealKeys, SealNode: cfg.SealNode, ImpliesSeal: cfg.ImpliesSeal, Ceremonies: cfg.Ceremonies,
 		SealAPI:          cfg.SealAPI,
 		CanAnswerLocally: ro.canAnswerLocally,
 		Admission:        cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),

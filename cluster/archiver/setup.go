@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
 // Prepare makes sure that this cluster can write an archive, which it creates if the place is empty. With
@@ -142,6 +144,9 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 	if err := s.checkNotOutdated(ctx, a); err != nil {
 		return nil, err
 	}
+	if err := s.checkNotInClear(ctx, a); err != nil {
+		return nil, err
+	}
 	if given, _ := givenKeys(access); len(given.Seal)+len(given.Unseal) > 0 { // Open has parsed them
 		if _, err := archive.Open(ctx, a.Store(), given); err != nil {
 			return nil, refuseKeys(err)
@@ -175,6 +180,26 @@ func (s *Service) checkNotOutdated(ctx context.Context, a *archive.Archive) erro
 	}
 	return fsm.Errorf(fsm.Invalid, "this cluster has written that archive last, and has gone on without it: as a "+
 		"standby it would lose its later writes. To continue the archive, run `grove operator archive enable` with its location")
+}
+
+// checkNotInClear refuses the archive of a cluster with a seal to a node that would store its keys in clear,
+// unless its configuration asks for that.
+func (s *Service) checkNotInClear(ctx context.Context, a *archive.Archive) error {
+	if !s.cfg.Seal.IsUndecided() {
+		return nil
+	}
+	primary, err := a.Replay(ctx, archive.Target{})
+	switch {
+	case isDamage(err):
+		return nil // the follower reports it, and a promotion needs force
+	case err != nil:
+		return Refusal(err)
+	case !seal.InUse(primary.Machine()):
+		return nil
+	}
+	return fsm.Errorf(fsm.Invalid, "the primary has a seal, and this cluster would store its keys in clear. "+
+		"Seal each node here with `grove operator unseal -migrate` and the keys of this cluster, or choose "+
+		"another seal. %s", diagnosis.SealChoices)
 }
 
 // refuseKeys is Refusal for the keys of a standby.

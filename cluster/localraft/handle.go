@@ -22,6 +22,8 @@ import (
 type Config struct {
 	Tasks *task.Group
 	Self  fsm.Member
+	// Sealed returns Member.Sealed, which changes when the node takes up unseal keys. It may be nil.
+	Sealed func() bool
 	// Multiplier scales the timeouts.
 	Multiplier float64
 }
@@ -60,7 +62,11 @@ func (h *Handle) Get() *raft.Raft { return h.raft.Load() }
 func (h *Handle) Store() *raftlog.Store { return h.store }
 
 // Self returns the ID, addresses and version of this node.
-func (h *Handle) Self() fsm.Member { return h.cfg.Self }
+func (h *Handle) Self() fsm.Member {
+	self := h.cfg.Self
+	self.Sealed = h.cfg.Sealed != nil && h.cfg.Sealed()
+	return self
+}
 
 // ID returns the ID of this node.
 func (h *Handle) ID() string { return h.cfg.Self.ID }

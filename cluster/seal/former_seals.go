@@ -27,7 +27,6 @@ type StoredKey struct {
 	WrappedKey []byte      `json:"wrapped_key"`
 	Key        []byte      `json:"key"`
 	Recipients []Recipient `json:"recipients,omitempty"`
-	ForClear   bool        `json:"for_clear,omitempty"`
 }
 
 // keys returns the envelope key, which may be nil, and those of the former seals.
@@ -77,7 +76,7 @@ func (k *Keeper) LoadFormerKeys(stored []StoredKey) {
 			k.dropped = append(k.dropped, s.Type)
 		} else if len(s.Key) == KeyLength && !k.HasKeyOf(s.WrappedKey) {
 			k.former = append(k.former, &envelopeKey{
-				plain: Key(s.Key), sealType: s.Type, wrapped: s.WrappedKey, recipients: s.Recipients, forClear: s.ForClear,
+				plain: Key(s.Key), sealType: s.Type, wrapped: s.WrappedKey, recipients: s.Recipients,
 			})
 		}
 	}
@@ -110,19 +109,17 @@ func (k *Keeper) FormerKeySets() (sets []fsm.UnsealKeySet) {
 }
 
 // KeepUnsealKeys makes the recipients the only unseal keys among the former seals. A node without an
-// envelope key calls it before its first one. The unseal keys then stand for the missing seal block.
+// envelope key calls it before its first one. The unseal keys then open the node without the new block.
 func (k *Keeper) KeepUnsealKeys(recipients ...Recipient) error {
 	k.changing.Lock()
 	defer k.changing.Unlock()
 	key, former := k.keys()
-	forClear := key == nil || slices.ContainsFunc(former, func(key *envelopeKey) bool { return key.forClear })
 	former = slices.DeleteFunc(former, (*envelopeKey).isOfUnsealKeys)
 	if len(recipients) > 0 {
 		kept, err := k.newKeyFor(recipients)
 		if err != nil {
 			return err
 		}
-		kept.forClear = forClear
 		former = append(former, kept)
 	}
 	k.setKeys(key, former)

@@ -58,7 +58,6 @@ type envelopeKey struct {
 	// ofActiveSeal is false for a key that a disabled seal has wrapped.
 	ofActiveSeal bool
 	recipients   []Recipient // open the key, if the seal is fsm.ShamirSeal
-	forClear     bool        // see File.WasInClear
 }
 
 // Keeper holds a node's key services and its envelope key. The key stays in memory, so that a
@@ -68,6 +67,7 @@ type Keeper struct {
 	services []Service // all that may unwrap, the active one first
 	random   io.Reader
 	shamir   bool // the unseal keys are the active seal
+	implied  bool // see NewImpliedKeeper
 
 	changing sync.Mutex // held while a new envelope key is made
 	key      atomic.Pointer[envelopeKey]
@@ -133,7 +133,7 @@ func (k *Keeper) newKey(ctx context.Context) (*envelopeKey, error) {
 	switch recipients := k.Recipients(); {
 	case k.shamir && len(recipients) == 0:
 		return k.key.Load(), nil // WrapFor makes the first key
-	case k.shamir:
+	case k.WantsUnsealKeys():
 		return k.newKeyFor(recipients)
 	case k.active == nil:
 		return nil, nil

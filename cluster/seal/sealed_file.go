@@ -20,8 +20,6 @@ type File struct {
 	Envelope *Envelope `json:"seal"`
 	// Former holds the same content for each former seal. Releases up to 0.7.0 ignore it.
 	Former []*Envelope `json:"former_seals,omitempty"`
-	// WasInClear reports that the unseal keys in Former stand for a configuration without a seal.
-	WasInClear bool `json:"was_in_clear,omitempty"`
 }
 
 // SealFile returns the bytes to store for a file with secret content. Without an envelope key, they
@@ -37,7 +35,7 @@ func (k *Keeper) SealCredentials(purpose string, encode func([]StoredKey) ([]byt
 	var stored []StoredKey
 	for _, key := range append(former, present) {
 		if key != nil && len(former) > 0 {
-			stored = append(stored, StoredKey{key.sealType, key.wrapped, key.plain[:], key.recipients, key.forClear})
+			stored = append(stored, StoredKey{key.sealType, key.wrapped, key.plain[:], key.recipients})
 		}
 	}
 	k.mu.Lock()
@@ -62,7 +60,7 @@ func (k *Keeper) sealFile(present *envelopeKey, former []*envelopeKey, purpose s
 		if err != nil {
 			return nil, err
 		}
-		if f.WasInClear = f.WasInClear || key.forClear; key == present {
+		if key == present {
 			f.Envelope = e
 		} else {
 			f.Former = append(f.Former, e)

@@ -61,7 +61,7 @@ func NewShamirKeeper(disabled []Service, random io.Reader) *Keeper {
 }
 
 // WantsUnsealKeys reports whether the unseal keys are the active seal.
-func (k *Keeper) WantsUnsealKeys() bool { return k.shamir }
+func (k *Keeper) WantsUnsealKeys() bool { return k.shamir || (k.implied && k.HasKey()) }
 
 // Recipients returns the unseal keys that open the envelopes of Seal, if there are any. The caller must
 // not modify them.

@@ -18,11 +18,12 @@ type API struct {
 	Cluster         Cluster
 	Trust           Trust
 	Seals           Seals
-	Admission       Admission  // nil for a node without unseal keys
-	UnsealKeys      UnsealKeys // nil for a node without unseal keys
-	Ceremonies      Ceremonies // nil keeps each attempt at its node
-	SealNode        func()     // nil for a node that cannot wait for unseal keys
-	SealAPI         func()     // closes the API of a node without a seal; nil outside of development
+	Admission       Admission   // nil for a node without unseal keys
+	UnsealKeys      UnsealKeys  // nil for a node without unseal keys
+	Ceremonies      Ceremonies  // nil keeps each attempt at its node
+	SealNode        func()      // nil for a node that cannot wait for unseal keys
+	ImpliesSeal     func() bool // may be nil
+	SealAPI         func()      // closes the API of a node without a seal; nil outside of development
 	Autopilot       Autopilot
 	Voters          Voters
 	Snapshots       Snapshots

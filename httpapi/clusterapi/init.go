@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/diagnosis"
 	"github.com/tokengrove/grove/internal/pgpkey"
 )
 
@@ -50,7 +51,7 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	if sealType == fsm.ShamirSeal && !a.Cluster.Status().Initialized {
+	if a.takesUnsealKeys() && !a.Cluster.Status().Initialized {
 		return a.initializeSealed(rq, root, c, wanted)
 	}
 	if err := a.Cluster.Init(rq.Ctx, *c); err != nil {
@@ -63,6 +64,12 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	return &wire.Response{PlainBody: body}, nil
 }
 
+// takesUnsealKeys reports whether the configuration of this node has or implies the seal "shamir".
+func (a *API) takesUnsealKeys() bool {
+	implied := a.ImpliesSeal != nil && a.ImpliesSeal()
+	return implied || a.Cluster.Status().Seal.Configured == fsm.ShamirSeal
+}
+
 // initializeSealed creates a cluster whose unseal keys are its seal. As in Vault, the node is sealed
 // afterwards.
 func (a *API) initializeSealed(
@@ -70,7 +77,8 @@ func (a *API) initializeSealed(
 ) (*wire.Response, error) {
 	if wanted.shares == 0 {
 		return nil, apierror.BadRequest("invalid seal configuration: unseal keys are the seal of this node, "+
-			"so it needs secret_shares from 1 to %d, and you must keep the keys", fsm.MaxUnsealKeys)
+			"so it needs secret_shares from 1 to %d, and you must keep the keys. Without keys, as with "+
+			"-field=root_token or initialize blocks, it needs another seal. %s", fsm.MaxUnsealKeys, diagnosis.SealChoices)
 	}
 	keys, err := a.UnsealKeys.InitSealed(rq.Ctx, *c, wanted.shares, wanted.threshold)
 	if keys == nil {
@@ -85,7 +93,9 @@ func (a *API) initializeSealed(
 		}
 	}
 	body["keys"], body["keys_base64"], err = wanted.holders.encode(keys)
-	a.SealNode()
+	if a.SealNode != nil { // nil if the node has resumed an init that began without a seal
+		a.SealNode()
+	}
 	return &wire.Response{PlainBody: body}, err
 }
 

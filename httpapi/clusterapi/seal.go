@@ -37,9 +37,13 @@ func (a *API) seal(rq *request.Context) (*wire.Response, error) {
 		a.SealAPI()
 		return nil, nil
 	}
-	if a.SealNode == nil || a.Cluster.Status().Seal.Stored != fsm.ShamirSeal {
+	switch {
+	case a.Cluster.Status().Seal.Stored != fsm.ShamirSeal:
 		return nil, apierror.BadRequest(`this node cannot be sealed, because it starts without unseal keys: ` +
 			`stop its process, or give it the block seal "shamir" {}`)
+	case a.SealNode == nil:
+		return nil, apierror.BadRequest("this node cannot be sealed until it has been restarted with its new seal: " +
+			"restart its process, which seals it")
 	}
 	a.sentKeys.awaitHandover(rq.Ctx)
 	rq.Node.Log.Warn("sealing this node", "accessor", rq.Caller.Accessor, "client", rq.Input.HTTP.RemoteAddr)

@@ -117,8 +117,7 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		a.Admission.ResetUnsealKeys()
 	case key == "":
 		return nil, apierror.BadRequest("'key' must be specified in request body as JSON, or 'reset' set to true")
-	case st.Initialized && rq.Fields.Boolean("migrate") && st.Seal.Configured == fsm.ShamirSeal &&
-		st.Seal.Stored != fsm.ShamirSeal:
+	case st.Initialized && rq.Fields.Boolean("migrate") && a.takesUnsealKeys() && st.Seal.Stored != fsm.ShamirSeal:
 		if err := a.submitUnsealKey(rq, key, a.UnsealKeys.MigrateWithKey); err != nil {
 			return nil, err
 		}

@@ -191,8 +191,9 @@ func CheckSeal(n Node) []Finding {
 			Severity:    Critical,
 			Problem:     "The data directory has no seal.",
 			Consequence: "A stolen disk or a copy of it reveals every stored secret, and lets the thief join the cluster.",
-			Advice:      "Add a seal block to the configuration, and restart one node after the other.",
-			Commands:    []string{restartCommand},
+			Advice: "Add a seal block to the configuration, and restart one node after the other. " +
+				"A node without any seal block also takes the unseal keys as its seal, with `grove operator unseal -migrate`.",
+			Commands: []string{restartCommand},
 		}}
 	}
 	return nil

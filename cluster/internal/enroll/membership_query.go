@@ -11,14 +11,16 @@ import (
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // A member of one cluster can ask the leader of another cluster whether that cluster lists it as a
 // member. The query takes the place of the certificate request on an enrollment connection, on
-// which the leader can prove the cluster key or the seal. Anybody may ask, because the query
-// changes nothing, and its answer names no member. The JSON names are a wire format.
+// which the leader can prove the cluster key or the seal. A joining node learns in the same way
+// whether the cluster has a seal. Anybody may ask, because the query changes nothing, and its answer
+// names no member. The JSON names are a wire format.
 
 // tagMembershipQuery is the tag of the frame with a membershipQuery.
 const tagMembershipQuery byte = 9
@@ -42,6 +44,8 @@ type MembershipAnswer struct {
 	// Term is the leader's term. Each recovery with peers.json adds repair.RecoveryTermIncrement to
 	// it, so it shows how many recoveries the leader's cluster has had.
 	Term uint64 `json:"term,omitempty"`
+	// HasSeal means that a member has a seal. Earlier releases do not send it.
+	HasSeal bool `json:"has_seal,omitempty"`
 }
 
 // ErrNothingToProve is the error of QueryMembership on a node that shares no secret with other clusters.
@@ -54,7 +58,7 @@ func (c *Client) QueryMembership(ctx context.Context, addr string) (answer Membe
 	defer cancel()
 	err = ErrNothingToProve
 	if c.cfg.Peers.TLS.HasClusterKey() {
-		answer, err = c.queryMembershipBy(ctx, addr, &Secret{clusterKey: true})
+		answer, err = c.QueryMembershipBy(ctx, addr, &Secret{clusterKey: true})
 	}
 	if err == nil || !c.hasKeyService() {
 		return answer, err
@@ -67,7 +71,7 @@ func (c *Client) QueryMembership(ctx context.Context, addr string) (answer Membe
 	if err != nil {
 		return answer, err
 	}
-	return c.queryMembershipBy(ctx, addr, by)
+	return c.QueryMembershipBy(ctx, addr, by)
 }
 
 func (c *Client) hasKeyService() bool {
@@ -76,11 +80,11 @@ func (c *Client) hasKeyService() bool {
 
 // QueryMembershipUnproved is QueryMembership on a connection on which neither side proves anything.
 func (c *Client) QueryMembershipUnproved(ctx context.Context, addr string) (MembershipAnswer, error) {
-	return c.queryMembershipBy(ctx, addr, &Secret{anonymous: true})
+	return c.QueryMembershipBy(ctx, addr, &Secret{anonymous: true})
 }
 
-// queryMembershipBy sends the query on a connection with the given secret.
-func (c *Client) queryMembershipBy(ctx context.Context, addr string, by *Secret) (answer MembershipAnswer, err error) {
+// QueryMembershipBy sends the query on a connection with the given secret.
+func (c *Client) QueryMembershipBy(ctx context.Context, addr string, by *Secret) (answer MembershipAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
 	query, err := json.Marshal(membershipQuery{
@@ -112,6 +116,7 @@ func (s *Server) answerMembershipQuery(ctx context.Context, frame []byte) ([]byt
 	s.cfg.Replica.View(func(m *fsm.Machine) {
 		answer.Cluster = m.ClusterIdentity().ClusterID
 		answer.Age = ClusterAge(m, now)
+		answer.HasSeal = s.cfg.Seal.HasKey() || seal.InUse(m)
 		answer.Replaced = m.Membership().IncarnationReplaced(query.ID, query.Incarnation)
 	})
 	return json.Marshal(answer)

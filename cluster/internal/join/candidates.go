@@ -53,7 +53,7 @@ func newCandidateList() *candidateList { return &candidateList{found: make(chan 
 func (l *candidateList) add(req joinRequest, cluster string) *candidate {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	req.token, req.secret = "", nil
+	req.token, req.secret, req.takeUpKeys = "", nil, nil
 	select {
 	case <-l.found:
 	default:

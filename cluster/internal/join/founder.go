@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/cluster/internal/nodeid"
 	"github.com/tokengrove/grove/cluster/internal/raftrunner"
 	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -21,7 +22,10 @@ type FounderConfig struct {
 	Claim    *discovery.Claim
 	Runner   *raftrunner.Runner
 	Keys     *keys.Service
-	Propose  func(context.Context, fsm.Command) (fsm.Result, error)
+	Seal     *seal.Keeper
+	// HasClusterKey reports whether the configuration has a cluster key.
+	HasClusterKey bool
+	Propose       func(context.Context, fsm.Command) (fsm.Result, error)
 	// ProposeAndWait returns when the local replica has applied a command. A refusal is an error.
 	ProposeAndWait func(context.Context, fsm.Command) error
 }
@@ -36,16 +40,29 @@ type Founder struct {
 func NewFounder(cfg FounderConfig) *Founder { return &Founder{cfg: cfg} }
 
 // Init creates the cluster, or resumes an Init that a crash has interrupted.
-func (f *Founder) Init(ctx context.Context, c fsm.Initialize) (err error) {
+func (f *Founder) Init(ctx context.Context, c fsm.Initialize) error {
 	if err := f.cfg.Guards.CheckInit(); err != nil {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if c.ClusterID, err = f.bootstrap(ctx, c.ClusterID); err != nil {
-		if f.cfg.Identity.ClusterID() == "" {
-			f.cfg.Claim.Withdraw()
-		}
+	defer f.withdrawUnusedClaim()
+	if err := f.cfg.Guards.CheckFounding(ctx); err != nil {
+		return err
+	}
+	return f.create(ctx, c)
+}
+
+// withdrawUnusedClaim lets another node create the cluster if this one has not.
+func (f *Founder) withdrawUnusedClaim() {
+	if f.cfg.Identity.ClusterID() == "" {
+		f.cfg.Claim.Withdraw()
+	}
+}
+
+// create starts Raft and initializes the state. The caller holds f.mu, and has asked the guards.
+func (f *Founder) create(ctx context.Context, c fsm.Initialize) (err error) {
+	if c.ClusterID, err = f.cfg.Runner.Bootstrap(c.ClusterID); err != nil {
 		return err
 	}
 	if f.stateIsInitialized() {
@@ -63,18 +80,26 @@ func (f *Founder) Init(ctx context.Context, c fsm.Initialize) (err error) {
 	return f.cfg.Identity.MarkBootstrapped()
 }
 
-// bootstrap starts Raft if the guards agree, and returns the ID of the cluster.
-func (f *Founder) bootstrap(ctx context.Context, cluster string) (string, error) {
-	if err := f.cfg.Guards.CheckFounding(ctx); err != nil {
-		return "", err
-	}
-	return f.cfg.Runner.Bootstrap(cluster)
-}
-
-// InitSealed is Init for a node with the seal "shamir". It returns the unseal keys.
+// InitSealed is Init for a node with the seal "shamir" or an implied seal. It returns the unseal keys. All
+// refusals precede the new keys, so a refused node with an implied seal can still join any cluster.
 func (f *Founder) InitSealed(ctx context.Context, c fsm.Initialize, shares, threshold int) ([][]byte, error) {
-	create := func() error { return f.Init(ctx, c) }
-	return f.cfg.Keys.Unseal.InitSealed(ctx, shares, threshold, f.checkUninitialized, create)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer f.withdrawUnusedClaim()
+	check := func() error {
+		if err := f.checkUninitialized(); err != nil {
+			return err
+		}
+		if err := f.cfg.Guards.CheckFounding(ctx); err != nil {
+			return err
+		}
+		if f.cfg.Seal.IsUndecided() && f.cfg.HasClusterKey {
+			return errClusterKeyWithoutSeal
+		}
+		return nil
+	}
+	create := func() error { return f.create(ctx, c) }
+	return f.cfg.Keys.Unseal.InitSealed(ctx, shares, threshold, check, create)
 }
 
 // checkUninitialized fails if the node has created or joined a cluster.

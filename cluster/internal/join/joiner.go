@@ -117,7 +117,7 @@ func (j *Joiner) join(ctx context.Context, req joinRequest) error {
 		found := j.candidates.add(req, p.ClusterID)
 		enrolls := !req.keepCredentials && (mustEnroll || j.cfg.Peers.TLS.ClusterID() != p.ClusterID)
 		if enrolls {
-			err = j.obtainCertificate(ctx, p, found, secret)
+			err = j.obtainCertificate(ctx, req, p, found, secret)
 			if err == nil {
 				mustEnroll = false
 			}
@@ -178,10 +178,15 @@ func (j *Joiner) findCluster(ctx context.Context, req joinRequest) (discovery.Lo
 // obtainCertificate enrolls with the leader of p, using the secret by. If by is empty, the node
 // gets a secret from the leader's offer, and records that offer in found.
 func (j *Joiner) obtainCertificate(
-	ctx context.Context, p discovery.Location, found *candidate, by *enroll.Secret,
+	ctx context.Context, req joinRequest, p discovery.Location, found *candidate, by *enroll.Secret,
 ) (err error) {
 	if by.IsEmpty() {
 		if by, err = j.findOfferedSecret(ctx, found, p.Leader); err != nil {
+			return err
+		}
+	}
+	if j.cfg.Seal.IsUndecided() {
+		if err := j.decideSeal(ctx, req, p, found, by); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,8 @@ type joinRequest struct {
 	keepCredentials bool
 	// secret, if set, replaces the token and the configured secrets.
 	secret *enroll.Secret
+	// takeUpKeys makes the unseal keys behind secret the seal of this node. It is nil without secret.
+	takeUpKeys func() error
 	// values holds the values of the context of an operator's request. It is nil for retry_join.
 	values context.Context
 }

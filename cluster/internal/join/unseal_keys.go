@@ -63,10 +63,13 @@ func (j *Joiner) SubmitUnsealKey(ctx context.Context, key string) error {
 	if err != nil {
 		return fsm.Errorf(fsm.Invalid, "combining the unseal keys: %v", err)
 	}
-	if err := j.wrapForOffer(secret, j.candidates.offerOf(c)); err != nil {
-		return err
-	}
 	req.secret = enroll.UnsealSecret(secret)
+	req.takeUpKeys = func() error { return j.wrapForOffer(secret, j.candidates.offerOf(c)) }
+	if j.cfg.Seal.WantsUnsealKeys() {
+		if err := req.takeUpKeys(); err != nil {
+			return err
+		}
+	}
 	if err := j.join(ctx, req); err != nil {
 		return err // the shares remain, so submitting any of them again repeats the join
 	}
@@ -74,12 +77,9 @@ func (j *Joiner) SubmitUnsealKey(ctx context.Context, key string) error {
 	return nil
 }
 
-// wrapForOffer makes the unseal keys of the offer the seal of a node with the seal "shamir", so
+// wrapForOffer makes the unseal keys of the offer the seal of this node, so
 // that they encrypt its first credentials. secret is the result of combining the keys.
 func (j *Joiner) wrapForOffer(secret []byte, offer enroll.Offer) error {
-	if !j.cfg.Seal.WantsUnsealKeys() {
-		return nil
-	}
 	recipient, err := seal.NewRecipient(secret, offer.Threshold, offer.Fingerprints)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ const (
 	pendingQuorum  = "the keys stay in clear until the node has caught up with a leader"
 	pendingKeys    = "the node takes up the seal \"shamir\" when it gets the unseal keys with `grove operator " +
 		"unseal -migrate`"
-	pendingFiles   = "the log and the snapshots stay in clear until the node is restarted, or sealed and unsealed"
+	pendingFiles   = "the log and the snapshots stay in clear until the node is restarted"
 	pendingFailure = "the node failed to store its keys under the configured seal and keeps trying: " +
 		"its log has the cause"
 )
@@ -131,6 +131,9 @@ func (sm *Migration) attempt(ctx context.Context) bool {
 func (sm *Migration) recordShamir(err error) {
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
+	if sm.cfg.Seal.WantsUnsealKeys() { // an implied seal becomes "shamir" while the node runs
+		sm.status.Configured = fsm.ShamirSeal
+	}
 	switch {
 	case sm.status.Configured != fsm.ShamirSeal: // the node is leaving that seal, and run reports on that
 	case err != nil:
@@ -160,6 +163,9 @@ func (sm *Migration) Status() fsm.NodeSeal {
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
 	st := sm.status
+	if st.Configured == "" && sm.cfg.Seal.WantsUnsealKeys() { // a node with an implied seal has joined with unseal keys
+		st.Configured, st.Stored = fsm.ShamirSeal, fsm.ShamirSeal
+	}
 	if st.Stored != "" {
 		st.Former = strings.Join(sm.cfg.Seal.FormerSeals(), ", ")
 	}

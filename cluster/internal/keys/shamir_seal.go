@@ -64,7 +64,7 @@ func recipientsOf(
 
 // run follows the rekeys of the cluster until ctx ends.
 func (s *shamirSeal) run(ctx context.Context) {
-	if !s.cfg.Seal.WantsUnsealKeys() && !s.inUse() {
+	if !s.cfg.Seal.IsUndecided() && !s.cfg.Seal.WantsUnsealKeys() && !s.inUse() {
 		return
 	}
 	for last := ""; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
@@ -128,13 +128,15 @@ func (s *shamirSeal) store(wrap func(...seal.Recipient) error) error {
 // announce records in the state that unseal keys may encrypt the disk of this node. The other members
 // then know it while the node is down.
 func (s *shamirSeal) announce(ctx context.Context) error {
-	return s.cfg.ProposeAndWait(ctx, &fsm.AnnounceMember{Member: s.cfg.Raft.Self()})
+	self := s.cfg.Raft.Self()
+	self.Sealed = true // a node with an implied seal takes up the keys only afterwards
+	return s.cfg.ProposeAndWait(ctx, &fsm.AnnounceMember{Member: self})
 }
 
-// awaitsMigration reports whether the configuration has this seal, and the disk does not.
+// awaitsMigration reports whether the configuration has or implies this seal, and the disk does not have it.
 func (s *shamirSeal) awaitsMigration() bool {
 	st := s.cfg.Migration.Status()
-	return st.Configured == fsm.ShamirSeal && st.Stored != fsm.ShamirSeal
+	return s.cfg.Seal.IsUndecided() || (st.Configured == fsm.ShamirSeal && st.Stored != fsm.ShamirSeal)
 }
 
 // errNotSealedYet refuses keys that would open or replace something on a node that awaits its migration.
@@ -192,7 +194,7 @@ func (u *UnsealKeys) InitSealed(
 	return encodeShares(all), err
 }
 
-// MigrateWithKey gives one unseal key to a member whose configuration has got the seal "shamir". The
+// MigrateWithKey gives one unseal key to a member whose configuration has or implies the seal "shamir". The
 // last required key stores the credentials under that seal. Other members ignore the key.
 func (u *UnsealKeys) MigrateWithKey(ctx context.Context, key string) error {
 	if !u.shamirSeal.awaitsMigration() {

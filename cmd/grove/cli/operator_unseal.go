@@ -107,7 +107,7 @@ func newOperatorUnseal(env *process.Env) *cobra.Command {
 	c.Flags().StringVar(&peers, "confirm-peers", "",
 		"the SHA-256 of the raft/peers.json with which a sealed node is to recover its cluster")
 	c.Flags().BoolVar(&migrate, "migrate", false,
-		`let a running node take up the seal "shamir" of its configuration; a restart migrates to other seals`)
+		`make the keys the seal of a running node with no seal block or with seal "shamir"; a restart migrates to other seals`)
 	return c
 }
 

@@ -180,7 +180,7 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 	if err := c.Storage.locateDataDir(); err != nil {
 		return nil, nil, err
 	}
-	c.implySeal()
+	c.Seal.imply(c.Storage)
 	return c, warnings, nil
 }
 

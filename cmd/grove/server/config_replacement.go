@@ -30,10 +30,6 @@ storage "raft" {
 }
 `
 
-const replacementSeal = `# Each node needs the unseal keys at its start, unless another file names a seal.
-seal "shamir" {}
-`
-
 // replacement returns the file of the block in HCL, with integrated storage in the place of the block.
 // The comments of the file are lost.
 func (e *unsupportedStorageError) replacement() (string, error) {
@@ -55,9 +51,6 @@ func (e *unsupportedStorageError) replacement() (string, error) {
 		default:
 			b.WriteString(formatItems([]item{it}, ""))
 		}
-	}
-	if !slices.ContainsFunc(items, func(it item) bool { return slices.Contains(sealBlockNames, it.keys[0]) }) {
-		b.WriteString(replacementSeal)
 	}
 	return b.String(), nil
 }

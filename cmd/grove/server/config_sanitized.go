@@ -72,7 +72,7 @@ func (s *sealConfig) sanitized() []any {
 	for _, service := range s.disabled {
 		add(service.Type(), true)
 	}
-	if s.shamir || s.shamirDisabled {
+	if (s.shamir && !s.implied) || s.shamirDisabled {
 		add(fsm.ShamirSeal, !s.wantsUnsealKeys())
 	}
 	return seals

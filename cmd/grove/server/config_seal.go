@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/keyservice"
@@ -25,7 +26,9 @@ type sealConfig struct {
 	disabled []*keyservice.Service
 	// shamir and shamirDisabled record a block seal "shamir". An active key service takes precedence.
 	shamir, shamirDisabled bool
-	unusable               error // of the first block that is not disabled and cannot be used
+	// implied means that the data directory has no seal, and takes the unseal keys only when an operator gives them.
+	implied  bool
+	unusable error // of the first block that is not disabled and cannot be used
 }
 
 // sealOptions are the values of one seal block.
@@ -125,10 +128,33 @@ func (s *sealConfig) add(b keyservice.Block, env *process.Env) error {
 	return nil
 }
 
+// imply makes the unseal keys the seal of a node that neither names one nor asks for keys in clear, as they are
+// in Vault. A member whose keys are in clear keeps them so, because nobody may have the keys of its cluster.
+func (s *sealConfig) imply(storage *storageBlock) {
+	if s.active != nil || s.unusable != nil || s.shamir || s.shamirDisabled {
+		return
+	}
+	f := pki.SealedFile(storage.Path)
+	switch {
+	case storage.Type.standalone():
+		s.shamir = true
+	case f.Envelope != nil: // a directory that only a missing block opens is refused
+		s.shamir = f.UnsealKeysEnvelope() != nil || s.hasServiceFor(f)
+	default:
+		s.implied = true
+		s.shamir = !cluster.HasCluster(storage.Path) || !hasCredentials(storage.Path)
+	}
+}
+
+func hasCredentials(dataDir string) bool {
+	_, err := os.Stat(filepath.Join(dataDir, "credentials.json"))
+	return err == nil
+}
+
 // check refuses an unusable block, unless the node already keeps its keys in clear. A sealed node
 // must not take a mistake in its new block for the removal of its seal.
 func (s *sealConfig) check(dataDir string) error {
-	if _, err := os.Stat(filepath.Join(dataDir, "credentials.json")); err == nil && pki.SealType(dataDir) == "" {
+	if hasCredentials(dataDir) && pki.SealType(dataDir) == "" {
 		return nil
 	}
 	return s.validate()
@@ -171,7 +197,7 @@ func (s *sealConfig) returnsToUnsealKeys(dataDir string) bool {
 	if s.active != nil || f.UnsealKeysEnvelope() == nil {
 		return false
 	}
-	return s.shamir || (s.shamirDisabled || f.WasInClear) && !s.hasServiceFor(f)
+	return s.shamir || (s.shamirDisabled && !s.hasServiceFor(f))
 }
 
 // wantsUnsealKeys reports whether the unseal keys are the active seal.
@@ -187,7 +213,10 @@ func (s *sealConfig) keeper() *seal.Keeper {
 	for _, service := range s.disabled {
 		disabled = append(disabled, service)
 	}
-	if s.wantsUnsealKeys() {
+	switch {
+	case s.implied:
+		return seal.NewImpliedKeeper(disabled, rand.Reader)
+	case s.wantsUnsealKeys():
 		return seal.NewShamirKeeper(disabled, rand.Reader)
 	}
 	return seal.NewKeeper(active, disabled, rand.Reader)
@@ -195,6 +224,11 @@ func (s *sealConfig) keeper() *seal.Keeper {
 
 // describeDisk says what a stolen data directory reveals with this configuration.
 func (c *config) describeDisk() string {
+	if c.Seal.wantsUnsealKeys() && c.Seal.implied {
+		return "there is no seal block, so the unseal keys become the seal, and the node needs them at each start. " +
+			"A stolen disk then reveals no secret, key, name, policy or metadata. " +
+			"A node that joins a cluster without a seal has none either."
+	}
 	if c.Seal.wantsUnsealKeys() {
 		return `with the seal "shamir", a stolen disk reveals no secret, key, name, policy or metadata. ` +
 			"The node needs the unseal keys at each start. " +
@@ -204,7 +238,7 @@ func (c *config) describeDisk() string {
 		return "there is no seal, so the data directory holds its own keys. " +
 			"A stolen disk or a copy of it reveals every stored secret, " +
 			"such as KV values, database passwords and signing keys, and lets its holder join the cluster. " +
-			"Add a seal block, or encrypt the disk."
+			"Add a seal block. A node without any also takes the unseal keys with `grove operator unseal -migrate`."
 	}
 	text := fmt.Sprintf("with the seal %q, a stolen disk reveals names, policies and the metadata of tokens, "+
 		"but no secret or key.", c.Seal.active.Type())

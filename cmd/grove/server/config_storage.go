@@ -12,7 +12,6 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -115,18 +114,6 @@ func (s *storageBlock) locateDataDir() error {
 		s.Path = filepath.Join(s.Path, fileStorageFolder)
 	}
 	return nil
-}
-
-// implySeal makes the unseal keys the seal of a single node that names no other, as they are in Vault.
-// The node keeps that seal when its type changes to "raft".
-func (c *config) implySeal() {
-	s := c.Storage
-	f := pki.SealedFile(s.Path)
-	hadUnsealKeys := f.UnsealKeysEnvelope() != nil && !f.WasInClear
-	wasFile := filepath.Base(s.Path) == fileStorageFolder && hadUnsealKeys
-	if (s.Type.standalone() || wasFile) && c.Seal.active == nil && c.Seal.unusable == nil && !c.Seal.shamirDisabled {
-		c.Seal.shamir = true
-	}
 }
 
 const foreignDataMessage = `%s holds the data of Vault or OpenBao, which Grove cannot read and has not changed. To move the data:

@@ -167,6 +167,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 		c.api.SealAPI = c.devSeal.seal
 	}
 	if keeper := c.cluster.Seal; keeper != nil {
+		c.api.ImpliesSeal = keeper.IsUndecided
 		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }
 	}
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()

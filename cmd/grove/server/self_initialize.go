@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/selfinit"
+	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
 // prepareInitializer sets n.initializer if the node has initialize blocks and no cluster, or has
@@ -17,10 +18,11 @@ func (c *config) prepareInitializer(n *nodeConfig, env *process.Env) error {
 	if !selfinit.Unfinished(dir) && (len(c.Initialize) == 0 || cluster.HasCluster(dir)) {
 		return nil
 	}
-	if c.Seal.wantsUnsealKeys() && !cluster.HasCluster(dir) {
-		return errors.New(`configuration: initialize blocks give the unseal keys to nobody, ` +
-			`so they cannot be the seal: ` +
-			`use a key service, or seal "shamir" { disabled = true }`)
+	// Such a node may replace a member of a cluster without a seal. If it is elected as the founder, init refuses.
+	mayJoin := c.Seal.implied && len(c.Storage.Joins) > 0
+	if c.Seal.wantsUnsealKeys() && !mayJoin && !cluster.HasCluster(dir) {
+		return errors.New("configuration: initialize blocks give the unseal keys to nobody, " +
+			"so they cannot be the seal. " + diagnosis.SealChoices)
 	}
 	plan, err := c.initializePlan()
 	if err != nil {
