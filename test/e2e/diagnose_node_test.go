@@ -66,7 +66,7 @@ address = "0.0.0.0:8200"
 		{strings.Replace(sound, secure, secure+"x_forwarded_for_authorized_addrs = \"127.0.0.2\"\n"+
 			"x_forwarded_for_reject_not_present = false\n", 1), "trusts proxies", "x_forwarded_for_reject_not_present", diagnosis.Warning},
 		{sound + `log_level = "loud"`, "loud", "Correct the configuration", diagnosis.Critical},
-		{strings.TrimPrefix(sound, staticSeal), "has no seal", "Add a seal block", diagnosis.Critical},
+		{cmdtest.KeysInClear + strings.TrimPrefix(sound, staticSeal), "has no seal", "Add a seal block", diagnosis.Critical},
 		{strings.Replace(sound, secure, "tls_disable = true\n", 1), "0.0.0.0:8200 has no TLS", "tls_cert_file", diagnosis.Critical},
 	} {
 		o.shell.WriteFile("node.hcl", c.config)

@@ -47,6 +47,9 @@ type Options struct {
 	Storage  []string // lines of the storage block
 	Server   []string
 	Listener string // lines of the listener without TLS
+	// NoSealBlock omits the disabled seal "shamir", with which the nodes store their keys in clear unless Server
+	// names a seal.
+	NoSealBlock bool
 	// CertificateFile and KeyFile add a listener with TLS; see Node.TLSURL.
 	CertificateFile, KeyFile string
 	// Env is the first Node.Env of each node.
@@ -142,6 +145,9 @@ log_level    = "info"
 %[7]s
 `, n.port, n.port+1, n.Data(), n.Name, strings.Join(storage, "\n"), join.String(),
 		strings.Join(c.options.Server, "\n"), n.host.IP, advertised)
+	if !c.options.NoSealBlock {
+		text += `seal "shamir" { disabled = true }` + "\n"
+	}
 	if o := &c.options; o.CertificateFile != "" {
 		text += fmt.Sprintf("listener \"tcp\" {\n  address = \"%s:%d\"\n  tls_cert_file = %q\n  "+
 			"tls_key_file = %q\n}\n", n.host.IP, n.port+3, o.CertificateFile, o.KeyFile)

@@ -87,7 +87,8 @@ sections:
         set-config`.
       seal: A key service that encrypts the keys in the data directory. See the [guide](../seal.md)
         and the blocks from [`seal "transit"`](#seal-transit) on. The type `shamir` makes the
-        [unseal keys the seal](../unseal-keys.md), and has only the option `disabled`.
+        [unseal keys the seal](../unseal-keys.md), and has only the option `disabled`, with which a node
+        stores its keys in clear. A new cluster [without a block](../seal.md#a-node-without-a-seal-block) has that type.
         One block may be active. A block that Grove cannot use is an error, except on a member whose
         keys are still in clear, which starts with a warning.
       kms: It is treated like `seal`.

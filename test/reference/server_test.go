@@ -63,7 +63,7 @@ func startNode(t *testing.T, id string, blocks ...string) *node {
 			path                   = "%[3]s/data"
 			node_id                = %[7]q
 			performance_multiplier = 4
-		}`, n.url, n.clusterAddress, n.dir, port, certFile, keyFile, id)+"\n"+strings.Join(blocks, "\n"))
+		}`, n.url, n.clusterAddress, n.dir, port, certFile, keyFile, id)+"\n"+cmdtest.KeysInClear+strings.Join(blocks, "\n"))
 
 	ctx, stop := context.WithCancel(context.Background())
 	env, log, ready, ended := cmdtest.Env(nil), &cmdtest.Buffer{}, make(chan struct{}), make(chan struct{})

@@ -37,6 +37,7 @@ func startInZone(t *testing.T, id, zone, options string) *server {
 			node_id = %q
 			autopilot_redundancy_zone = %q
 		}
+		seal "shamir" { disabled = true }
 		cluster_key = "the cluster key of the nodes of this test"
 		%s`, port, t.TempDir(), id, zone, options)
 	s := runServer(t, 0, "--config="+cmdtest.WriteFiles(t, map[string]string{"grove.hcl": config}))

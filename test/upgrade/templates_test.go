@@ -77,7 +77,7 @@ func startOneNode(t *testing.T) *cluster {
 	if c.current, err = build(); err != nil {
 		t.Fatal(err)
 	}
-	if c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 1, grovetest.Options{}); err != nil {
+	if c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 1, grovetest.Options{NoSealBlock: true}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.stop)

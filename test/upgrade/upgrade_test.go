@@ -130,7 +130,7 @@ func startRelease(t *testing.T, variable string) *cluster {
 	if c.current, err = build(); err != nil {
 		t.Fatal(err)
 	}
-	c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 3, grovetest.Options{Storage: []string{
+	c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 3, grovetest.Options{NoSealBlock: true, Storage: []string{
 		"performance_multiplier = 5", "snapshot_threshold = 100", "trailing_logs = 50", `snapshot_interval = "2s"`, `state_check_interval = "3s"`,
 	}})
 	if err != nil {

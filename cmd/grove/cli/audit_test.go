@@ -110,7 +110,7 @@ func writeSingleNodeConfig(t *testing.T, dir string) string {
 	t.Helper()
 	config := filepath.Join(dir, "grove.hcl")
 	text := fmt.Sprintf("storage \"raft\" {\n path = %q\n node_id = \"n1\"\n}\nlistener \"tcp\" {\n address = \"127.0.0.1:0\"\n cluster_address = \"127.0.0.1:0\"\n tls_disable = true\n}\naudit_directory = %q\nallow_audit_log_prefixing = true\n", filepath.Join(dir, "data"), dir)
-	cmdtest.WriteFile(t, config, text)
+	cmdtest.WriteFile(t, config, text+cmdtest.KeysInClear)
 	return config
 }
 

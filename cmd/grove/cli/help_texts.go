@@ -256,6 +256,7 @@ var descriptions = map[string]string{
 		"That is so in a new cluster, and after an upgrade once an operator enables it.",
 	"operator init": "Create a new cluster on the node that the command addresses, " +
 		"and print its first root token and its unseal keys, which admit nodes. " +
+		"Unless the configuration names another seal, each node also needs them at each start. " +
 		"Run it once, against one node, and keep the output: it cannot be shown again.",
 	"operator join-token": "Create a token that admits one new node to the cluster. " +
 		"Put it into that node's configuration as join_token, or pass it to `grove operator raft join`.",

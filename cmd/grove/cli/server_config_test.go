@@ -32,7 +32,7 @@ storage "raft" {
   performance_multiplier = 4
   %s
 }
-`, filepath.Join(dir, id+".pid"), cert, key, filepath.Join(dir, id), id, joins)
+`, filepath.Join(dir, id+".pid"), cert, key, filepath.Join(dir, id), id, joins) + cmdtest.KeysInClear
 }
 
 func TestConfiguredCluster(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 func TestClientsBehindAProxy(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	files := cmdtest.WriteFiles(t, map[string]string{"a.hcl": fmt.Sprintf(`
+	files := cmdtest.WriteFiles(t, map[string]string{"a.hcl": cmdtest.KeysInClear + fmt.Sprintf(`
 		listener "tcp" {
 			address                            = "127.0.0.1:0"
 			tls_disable                        = true

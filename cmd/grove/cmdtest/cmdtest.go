@@ -88,6 +88,7 @@ func WriteFiles(t *testing.T, files map[string]string) string {
 // Blocks of a minimal server configuration.
 const (
 	PlainListener = "listener \"tcp\" {\n  address = \"127.0.0.1:8200\"\n  tls_disable = true\n}\n"
+	KeysInClear   = "seal \"shamir\" { disabled = true }\n"
 	RaftStorage   = "storage \"raft\" {\n  path = \"/data\"\n}\n"
 )
 

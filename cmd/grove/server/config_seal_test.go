@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -87,6 +88,45 @@ func TestConfigurationNeedsTheSealOfItsDataDirectory(t *testing.T) {
 		}
 		if err := c.Seal.checkStored(data); (err == nil) != valid {
 			t.Errorf("%q: got %v, want it valid: %t", block, err, valid)
+		}
+	}
+}
+
+func TestDataDirectoryDecidesTheImpliedSeal(t *testing.T) {
+	t.Parallel()
+	const (
+		member  = `{"format_version": 1, "node_id": "n", "cluster_id": "c"}`
+		inClear = `{"format_version": 1}`
+		shamir  = `{"format_version": 2, "seal": {"type": "shamir"}}`
+		static  = `{"format_version": 2, "seal": {"type": "static"}}`
+		former  = `{"format_version": 2, "seal": {"type": "static"}, "former_seals": [{"type": "shamir"}]}`
+	)
+	disabled := `seal "static" { disabled = true ` + staticOptions + ` }`
+	for name, c := range map[string]struct {
+		identity, credentials, block  string
+		wantsKeys, undecided, refused bool
+	}{
+		"new":                          {wantsKeys: true, undecided: true},
+		"new with a disabled service":  {block: disabled, wantsKeys: true, undecided: true},
+		"interrupted init":             {identity: member, wantsKeys: true, undecided: true},
+		"interrupted join":             {credentials: inClear, wantsKeys: true, undecided: true},
+		"member in clear":              {identity: member, credentials: inClear, undecided: true},
+		"member with unseal keys":      {identity: member, credentials: shamir, wantsKeys: true},
+		"member with a missing block":  {identity: member, credentials: static, refused: true},
+		"member with a disabled block": {identity: member, credentials: static, block: disabled, wantsKeys: true},
+		"member after a wrong block":   {identity: member, credentials: former, wantsKeys: true},
+	} {
+		files := map[string]string{"grove.json": c.identity, "credentials.json": c.credentials}
+		maps.DeleteFunc(files, func(_, content string) bool { return content == "" })
+		data := cmdtest.WriteFiles(t, files)
+		got, _, err := loadText(t, cmdtest.PlainListener+fmt.Sprintf("storage \"raft\" { path = %q }\n", data)+c.block, nil)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		wantsKeys, undecided, err := got.Seal.wantsUnsealKeys(), got.Seal.keeper().IsUndecided(), got.Seal.checkStored(data)
+		if wantsKeys != c.wantsKeys || undecided != c.undecided || (err != nil) != c.refused {
+			t.Errorf("%s: got unseal keys %t, undecided %t and %v, want %t, %t and a refusal: %t",
+				name, wantsKeys, undecided, err, c.wantsKeys, c.undecided, c.refused)
 		}
 	}
 }

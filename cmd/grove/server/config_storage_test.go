@@ -46,14 +46,15 @@ func TestDataDirectoryFollowsFromTheFolder(t *testing.T) {
 	}
 }
 
-func TestSingleNodeHasUnsealKeysUnlessItNamesASeal(t *testing.T) {
+func TestNewNodeHasUnsealKeysUnlessItNamesASeal(t *testing.T) {
 	static := `seal "static" { current_key_id = "a", current_key = "` + strings.Repeat("ab", 32) + `" }`
 	for text, want := range map[string]bool{
-		`storage "file" { path = "/x" }`:                       true,
-		`storage "inmem" {}`:                                   true,
-		`storage "raft" { path = "/x" }`:                       false,
-		`storage "inmem" {} seal "shamir" { disabled = true }`: false,
-		`storage "inmem" {} ` + static:                         false,
+		`storage "file" { path = "/x" }`:                                   true,
+		`storage "inmem" {}`:                                               true,
+		`storage "raft" { path = "/x" }`:                                   true,
+		`storage "raft" { path = "/x" } seal "shamir" { disabled = true }`: false,
+		`storage "inmem" {} seal "shamir" { disabled = true }`:             false,
+		`storage "inmem" {} ` + static:                                     false,
 	} {
 		if c, _, err := loadText(t, cmdtest.PlainListener+text, nil); err != nil {
 			t.Errorf("%s: %v", text, err)

@@ -18,11 +18,8 @@ func (c *config) prepareInitializer(n *nodeConfig, env *process.Env) error {
 	if !selfinit.Unfinished(dir) && (len(c.Initialize) == 0 || cluster.HasCluster(dir)) {
 		return nil
 	}
-	// Such a node may replace a member of a cluster without a seal. If it is elected as the founder, init refuses.
-	mayJoin := c.Seal.implied && len(c.Storage.Joins) > 0
-	if c.Seal.wantsUnsealKeys() && !mayJoin && !cluster.HasCluster(dir) {
-		return errors.New("configuration: initialize blocks give the unseal keys to nobody, " +
-			"so they cannot be the seal. " + diagnosis.SealChoices)
+	if err := c.checkInitializeSeal(dir); err != nil {
+		return err
 	}
 	plan, err := c.initializePlan()
 	if err != nil {
@@ -38,6 +35,17 @@ func (c *config) prepareInitializer(n *nodeConfig, env *process.Env) error {
 	}
 	n.api.Genesis.RootTokenID, n.api.Genesis.Candidate = n.initializer.RootToken(), n.initializer
 	return nil
+}
+
+// checkInitializeSeal refuses initialize blocks on a new node whose seal would be the unseal keys.
+func (c *config) checkInitializeSeal(dataDir string) error {
+	// Such a node may replace a member of a cluster without a seal. If it is elected as the founder, init refuses.
+	mayJoin := c.Seal.implied && len(c.Storage.Joins) > 0
+	if len(c.Initialize) == 0 || !c.Seal.wantsUnsealKeys() || mayJoin || cluster.HasCluster(dataDir) {
+		return nil
+	}
+	return errors.New("configuration: initialize blocks give the unseal keys to nobody, " +
+		"so they cannot be the seal. " + diagnosis.SealChoices)
 }
 
 // initializeKey marks the context of the requests of initialize blocks.

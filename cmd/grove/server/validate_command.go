@@ -75,6 +75,9 @@ func validateConfig(paths []string, env *process.Env) (*config, *nodeConfig, []s
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	if err := c.checkInitializeSeal(c.Storage.Path); err != nil {
+		return nil, nil, nil, err
+	}
 	if err := nc.cluster.Validate(); err != nil {
 		return nil, nil, nil, fmt.Errorf("configuration: %w", err)
 	}

@@ -14,7 +14,8 @@ routes:
       cluster or is creating one.
     parameters:
       secret_shares: The number of [unseal keys](../cluster.md#unseal-keys), at most 255. Without
-        it, the cluster has none. A node with the seal `shamir` needs it, and is sealed afterwards.
+        it, the cluster has none. A node with no `seal` block or with the seal `shamir` needs it, and is
+        sealed afterwards.
       secret_threshold: The number of keys that admit a node. The default is a majority.
       stored_shares: (compat) It has no effect.
       recovery_shares: On a node with a key service, it replaces `secret_shares`. Otherwise it has no effect.
@@ -35,6 +36,7 @@ routes:
         requested keys.
     errors:
       400: A PGP key is unusable, the node is already initialized, or its `retry_join` names a member of a cluster.
+        A node without a `seal` block also refuses a request without `secret_shares`, and any request if it has a cluster key.
 
   - route: GET sys/init
     summary: Tells whether this node is part of a cluster.
@@ -75,7 +77,7 @@ routes:
     parameters:
       key: One unseal key, in hexadecimal or base64. It is required without `reset`.
       reset: Discards the keys that the node has received.
-      migrate: Lets a running member take up the seal `shamir` of its configuration.
+      migrate: Makes the keys the seal of a running member that has no active `seal` block, or the seal `shamir`.
       confirm_peers: The SHA-256 of `raft/peers.json` in hexadecimal. A sealed node that has this file needs it with each key.
     plain:
       sealed: (boolean) It is true until the node has started or joined.

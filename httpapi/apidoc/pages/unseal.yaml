@@ -1,8 +1,8 @@
 title: Unseal keys
 summary: Seal a node, replace the unseal keys, and generate a root token with them.
 intro: |
-  With the block `seal "shamir" {}`, the [unseal keys](../unseal-keys.md) encrypt the keys on a node's
-  disk. [`sys/init`](cluster.md#post-sysinit) creates them, and [`sys/unseal`](cluster.md#post-sysunseal)
+  Unless its configuration names another seal, the [unseal keys](../unseal-keys.md) encrypt
+  the keys on a node's disk. [`sys/init`](cluster.md#post-sysinit) creates them, and [`sys/unseal`](cluster.md#post-sysunseal)
   takes them. The holders of enough keys can replace them in any cluster, by a *rekey*. An attempt
   lasts 24 hours, and [every node](../unseal-keys.md#attempts-in-a-cluster) continues it. A cluster has
   one set of keys, so the four families of routes below share one attempt. If it was begun with a token,

@@ -51,7 +51,7 @@ func (r *run) spoilKeys(m *machine) {
 	case "no key file":
 		m.keys.current.hex = ""
 	case "no seal block":
-		m.keys.seal = noSeal
+		m.keys.seal = noSealBlock
 	case "the seal shamir":
 		m.keys.seal = shamirSeal
 	}

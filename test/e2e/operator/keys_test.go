@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	noSeal     = "" // a cluster key admits the nodes
-	staticSeal = "static"
-	shamirSeal = "shamir"
+	noSeal      = ""          // a cluster key admits the nodes
+	noSealBlock = "forgotten" // a mistake on a member that has a seal
+	staticSeal  = "static"
+	shamirSeal  = "shamir"
 )
 
 // key is a key of the static seal, or a cluster key.
@@ -40,6 +41,8 @@ func (k keys) config(keyFile string) string {
 	}
 	switch k.seal {
 	case noSeal:
+		fmt.Fprintf(&text, "seal \"shamir\" { disabled = true }\ncluster_key_file = %q", keyFile)
+	case noSealBlock:
 		fmt.Fprintf(&text, "cluster_key_file = %q", keyFile)
 	case shamirSeal:
 		text.WriteString(`seal "shamir" {}`)

@@ -1,7 +1,6 @@
 package seal
 
 import (
-	"bytes"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -119,15 +118,7 @@ func (c *cluster) searchDisks(secrets map[string][]byte, open envelopeOpener, op
 	for _, nd := range c.Nodes {
 		roots = append(roots, nd.Data(), nd.Log())
 	}
-	for file, content := range e2etest.ReadFiles(roots...) {
-		for what, secret := range secrets {
-			for _, form := range e2etest.Encodings(secret) {
-				if bytes.Contains(content, []byte(form)) {
-					t.Errorf("%s contains %s", file, what)
-				}
-			}
-		}
-	}
+	wantNoSecrets(t, secrets, roots...)
 }
 
 // storeSecrets gives the cluster secrets of each kind, and returns them by their descriptions.

@@ -202,8 +202,9 @@ func TestShamirMigration(t *testing.T) {
 
 	takeUp(shamirBlock, "")
 	c.WantOutput(nd, 2, "remove that seal", "operator", "rekey", "-remove")
-	restartWith("")
-	c.awaitLog(nd, "does not start without that block")
+	c.restartWithoutSealBlock(nd)
+	c.unsealWhenAsked(nd, keys)
+	wantStored("shamir")
 	restartWith(staticSeal(false))
 	c.unsealWhenAsked(nd, keys)
 	wantStored("static")
@@ -211,8 +212,8 @@ func TestShamirMigration(t *testing.T) {
 	restartWith(disabledShamirBlock)
 	c.unsealWhenAsked(nd, keys)
 	wantStored("")
-	restartWith("")
-	c.wantKeptSecret()
+	c.restartWithoutSealBlock(nd)
+	wantStored("")
 }
 
 // TestShamirRestore restores a snapshot on a new cluster that has other unseal keys.

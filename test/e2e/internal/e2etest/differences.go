@@ -31,6 +31,14 @@ var differences = []Difference{
 		Reason: "The administrator of 0.7.0 could never undo a request or contain an incident. " +
 			"0.8.0 is released with a check for that, whose finding names the rules to add.",
 	},
+	{
+		Release: "6fde1fc",
+		File:    "docs/initialize.md",
+		Old:     `initialize "admin" {`,
+		Message: "initialize blocks give the unseal keys to nobody",
+		New:     "seal \"shamir\" { disabled = true }\n" + `initialize "admin" {`,
+		Reason:  "Without a seal block, the example created a cluster whose disks revealed every secret.",
+	},
 }
 
 // Differences returns the listed differences of the earlier release under test.
