@@ -39,6 +39,7 @@ contents:
   # The sample must not appear beside another configuration, so postinst copies it. dpkg keeps the conffile of
   # earlier releases. rpm would delete a file that has left the package, so its scripts take the sample back instead.
   - {src: etc/grove/grove.hcl, dst: /usr/share/grove/grove.hcl}
+  - {src: seal.sh, dst: /usr/share/grove/seal.sh, file_info: {mode: 0644}}
   - {src: etc/grove/grove.hcl, dst: /etc/grove/grove.hcl, type: "config|noreplace", packager: rpm}
   - {src: etc/default/grove, dst: /etc/default/grove, type: "config|noreplace", file_info: {mode: 0600}}
   - {src: etc/logrotate.d/grove, dst: /etc/logrotate.d/grove, type: "config|noreplace"}
