@@ -30,8 +30,9 @@ x-environment: &environment
   GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY:?run scripts/image first, it writes .env}
   GROVE_ADDR: http://127.0.0.1:8200 # for the command line in the container
 
-# All nodes share these volumes, because the leader writes there.
+# All nodes share these volumes. The first has the key that seals their data, and the leader writes to the others.
 x-shared:
+  - &seal seal:/etc/grove-seal:ro
   - &backups backups:/var/backups/grove
   - &archive archive:/mnt/archive/grove
 
@@ -46,7 +47,7 @@ services:
       GROVE_API_ADDR: http://grove1:8200
       GROVE_CLUSTER_ADDR: http://grove1:8201
     ports: ["127.0.0.1:${GROVE_PORT1:-8200}:8200"]
-    volumes: ["grove1:/data", "grove1-audit:/var/log/grove", *backups, *archive]
+    volumes: ["grove1:/data", "grove1-audit:/var/log/grove", *seal, *backups, *archive]
 
   grove2:
     <<: *node
@@ -57,7 +58,7 @@ services:
       GROVE_API_ADDR: http://grove2:8200
       GROVE_CLUSTER_ADDR: http://grove2:8201
     ports: ["127.0.0.1:${GROVE_PORT2:-8210}:8200"]
-    volumes: ["grove2:/data", "grove2-audit:/var/log/grove", *backups, *archive]
+    volumes: ["grove2:/data", "grove2-audit:/var/log/grove", *seal, *backups, *archive]
 
   grove3:
     <<: *node
@@ -68,7 +69,7 @@ services:
       GROVE_API_ADDR: http://grove3:8200
       GROVE_CLUSTER_ADDR: http://grove3:8201
     ports: ["127.0.0.1:${GROVE_PORT3:-8220}:8200"]
-    volumes: ["grove3:/data", "grove3-audit:/var/log/grove", *backups, *archive]
+    volumes: ["grove3:/data", "grove3-audit:/var/log/grove", *seal, *backups, *archive]
 
   grove4:
     <<: *node
@@ -80,7 +81,7 @@ services:
       GROVE_API_ADDR: http://grove4:8200
       GROVE_CLUSTER_ADDR: http://grove4:8201
     ports: ["127.0.0.1:${GROVE_PORT4:-8230}:8200"]
-    volumes: ["grove4:/data", "grove4-audit:/var/log/grove", *backups, *archive]
+    volumes: ["grove4:/data", "grove4-audit:/var/log/grove", *seal, *backups, *archive]
 
   grove5:
     <<: *node
@@ -92,7 +93,7 @@ services:
       GROVE_API_ADDR: http://grove5:8200
       GROVE_CLUSTER_ADDR: http://grove5:8201
     ports: ["127.0.0.1:${GROVE_PORT5:-8240}:8200"]
-    volumes: ["grove5:/data", "grove5-audit:/var/log/grove", *backups, *archive]
+    volumes: ["grove5:/data", "grove5-audit:/var/log/grove", *seal, *backups, *archive]
 
   # A non-voter as it would run in a distant region. Its listener answers from its own state.
   grove6:
@@ -105,7 +106,7 @@ services:
       GROVE_API_ADDR: http://grove6:8200
       GROVE_CLUSTER_ADDR: http://grove6:8201
     ports: ["127.0.0.1:${GROVE_PORT6:-8250}:8200"]
-    volumes: ["grove6:/data", "grove6-audit:/var/log/grove", *backups, *archive,
+    volumes: ["grove6:/data", "grove6-audit:/var/log/grove", *seal, *backups, *archive,
       "./scripts/compose/region/grove.hcl:/etc/grove/grove.hcl:ro"]
 
 volumes:
@@ -123,3 +124,4 @@ volumes:
   grove6-audit:
   backups:
   archive:
+  seal:

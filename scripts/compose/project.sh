@@ -12,6 +12,7 @@
 
 label=com.docker.compose
 fail() { loud "$@" && exit 1; }
+random_hex() { od -An -v -tx1 -N"$1" /dev/urandom | tr -d ' \n'; }
 
 has_volume() { docker volume inspect "$1" >/dev/null 2>&1; }
 has_cluster() { [ -n "$1" ] && docker volume ls -q | grep -xE "$1_grove[1-6]" >/dev/null; }
@@ -57,7 +58,7 @@ find_project() {
 			"yours, repeat this command with COMPOSE_PROJECT_NAME=$former. Any other name starts a new cluster."
 		project=$former guessed=yes
 	fi
-	project=${project:-grove-$(od -An -tx1 -N4 /dev/urandom | tr -d ' \n')}
+	project=${project:-grove-$(random_hex 4)}
 	! is_foreign "$project" || fail "The project $project belongs to $(owner "$project"). For a cluster" \
 		"of this checkout, remove COMPOSE_PROJECT_NAME from .env and from the environment."
 	[ "${named:-$project}" = "$project" ] || overruled=$named

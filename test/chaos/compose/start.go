@@ -23,7 +23,7 @@ const groveUser = 65532
 const pluginFolder, outsideFolder = "/plugins", "/outside"
 
 // configuration is the configuration of every node. Snapshots are frequent, so that returning nodes
-// install one.
+// install one. The nodes have no seal, so that they restart without an operator.
 const configuration = `
 listener "tcp" {
   address         = "0.0.0.0:8200"
@@ -35,6 +35,7 @@ storage "raft" {
   trailing_logs      = 1000
   snapshot_interval  = "5s"
 %s}
+seal "shamir" { disabled = true }
 log_level        = "info"
 max_stale_age    = %q
 plugin_directory = "` + pluginFolder + `"

@@ -1,0 +1,1 @@
+../grove-seal/seal.hcl
