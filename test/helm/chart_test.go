@@ -43,11 +43,11 @@ monitoring: {serviceMonitor: true, prometheusRule: true, dashboard: true, tokenS
 
 func TestObjectsDecodeStrictly(t *testing.T) {
 	for _, c := range []struct{ name, values, kinds string }{
-		{"grove", "", "ClusterRoleBinding ConfigMap PodDisruptionBudget Secret Secret Service Service ServiceAccount StatefulSet"},
+		{"grove", "", "ClusterRoleBinding ConfigMap PodDisruptionBudget Secret Secret Secret Service Service ServiceAccount StatefulSet"},
 		{"one", "{replicas: 1, serviceAccount: {tokenReview: false}, tls: {enabled: false}, monitoring: {serviceMonitor: true, unauthenticated: true}}",
-			"ConfigMap Secret Service Service ServiceAccount ServiceMonitor StatefulSet"},
+			"ConfigMap Secret Secret Service Service ServiceAccount ServiceMonitor StatefulSet"},
 		{strings.Repeat("x", 53), everything, "ClusterRoleBinding ConfigMap ConfigMap PodDisruptionBudget PrometheusRule " +
-			"Role RoleBinding Service Service ServiceAccount ServiceMonitor StatefulSet"},
+			"Role RoleBinding Secret Service Service ServiceAccount ServiceMonitor StatefulSet"},
 	} {
 		r, err := tryRender(c.name, c.values, nil)
 		if err != nil {
@@ -169,7 +169,7 @@ func TestUpgradeKeepsSecretsAndPods(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := render(t, "")
-	for _, name := range []string{"grove-tls", "grove-cluster-key"} {
+	for _, name := range []string{"grove-tls", "grove-cluster-key", sealSecret} {
 		before := find[*corev1.Secret](t, installed, name).Data
 		if !reflect.DeepEqual(before, find[*corev1.Secret](t, upgraded, name).Data) {
 			t.Errorf("the upgrade has changed the secret %s", name)

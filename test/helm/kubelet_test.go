@@ -150,10 +150,28 @@ func (k *kubelet) volume(podName, name string) string {
 			for file, content := range find[*corev1.Secret](k.T, k.release, v.Secret.SecretName).Data {
 				write(file, content, *v.Secret.DefaultMode)
 			}
+		case v.Name == name && v.Projected != nil:
+			for _, source := range v.Projected.Sources {
+				k.project(source, write)
+			}
 		}
 	}
 	k.check(applyFSGroup(dir, int(*spec.SecurityContext.FSGroup), mask, onRootMismatch))
 	return dir
+}
+
+// project writes the files of one source of a projected volume: a whole ConfigMap, or the items of a secret.
+func (k *kubelet) project(source corev1.VolumeProjection, write func(file string, content []byte, mode int32)) {
+	if source.ConfigMap != nil {
+		for file, text := range find[*corev1.ConfigMap](k.T, k.release, source.ConfigMap.Name).Data {
+			write(file, []byte(text), corev1.ProjectedVolumeSourceDefaultMode)
+		}
+		return
+	}
+	secret := find[*corev1.Secret](k.T, k.release, source.Secret.Name)
+	for _, item := range source.Secret.Items {
+		write(item.Path, secret.Data[item.Key], *item.Mode)
+	}
 }
 
 func (k *kubelet) check(err error) {

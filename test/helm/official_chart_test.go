@@ -38,7 +38,7 @@ func forOfficialCharts(t *testing.T, server string, test func(*installation)) {
 				t.Skipf("no GROVE_COMPAT_IMAGE (as NAME:TAG), no %s, or not root", chart.variable)
 			}
 			values := fmt.Sprintf("server: {image: "+chart.image+", %s}", repository, tag, server)
-			r, err := tryRenderChart(os.Getenv(chart.variable), "v1.37.0", chart.name, values, nil)
+			r, _, err := tryRenderChart(os.Getenv(chart.variable), "v1.37.0", chart.name, values, situation{})
 			if err != nil {
 				t.Fatal(err)
 			}

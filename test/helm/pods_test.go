@@ -96,6 +96,9 @@ func TestPodsFormAClusterAndSurviveARollingRestart(t *testing.T) {
 	})
 	for _, p := range pods {
 		k.awaitReady(p)
+		if got := k.docker("exec", p.container, "/grove", "status", "-field=type"); got != "static" {
+			t.Errorf("%s has the seal %q, want static", p.name, got)
+		}
 	}
 
 	var ids []string

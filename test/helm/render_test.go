@@ -27,11 +27,18 @@ const (
 // release holds the objects of a rendered chart.
 type release []runtime.Object
 
-// secretStore answers the chart's lookups of secrets.
-type secretStore struct{ client dynamic.Interface }
+// objectStore answers the chart's lookups.
+type objectStore struct{ client dynamic.Interface }
 
-func (s secretStore) GetClientFor(_, _ string) (dynamic.NamespaceableResourceInterface, bool, error) {
-	return s.client.Resource(corev1.SchemeGroupVersion.WithResource("secrets")), true, nil
+func (s objectStore) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	return s.client.Resource(corev1.SchemeGroupVersion.WithResource(strings.ToLower(kind) + "s")), true, nil
+}
+
+// situation is what Helm finds when it renders a chart.
+type situation struct {
+	objects  release // in the namespace
+	upgrade  bool
+	noLookup bool // as with Argo CD and helm template
 }
 
 // tryRender renders the chart with values in YAML, in a cluster that holds the installed objects.
@@ -42,37 +49,42 @@ func tryRender(name, values string, installed release) (release, error) {
 
 // tryRenderFor is tryRender for a version of Kubernetes.
 func tryRenderFor(kubernetes, name, values string, installed release) (release, error) {
-	return tryRenderChart(chartDir, kubernetes, name, values, installed)
+	r, _, err := tryRenderChart(chartDir, kubernetes, name, values, situation{objects: installed, upgrade: installed != nil})
+	return r, err
 }
 
-// tryRenderChart is tryRenderFor for the chart in a folder.
-func tryRenderChart(dir, kubernetes, name, values string, installed release) (release, error) {
+// tryRenderChart is tryRenderFor for the chart in a folder. It also returns the notes.
+func tryRenderChart(dir, kubernetes, name, values string, in situation) (r release, notes string, err error) {
 	capabilities := common.DefaultCapabilities.Copy()
 	capabilities.KubeVersion.Version = kubernetes
 	types := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{scheme.AddToScheme, monitoringv1.AddToScheme} {
 		if err := add(types); err != nil {
-			return nil, err
+			return nil, "", err
 		}
 	}
 	chart, err := loader.Load(dir)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	parsed, err := common.ReadValues([]byte(values))
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	input, err := util.ToRenderValues(chart, parsed, common.ReleaseOptions{Name: name, Namespace: namespace, IsInstall: installed == nil}, capabilities)
+	input, err := util.ToRenderValues(chart, parsed, common.ReleaseOptions{Name: name, Namespace: namespace, IsInstall: !in.upgrade}, capabilities)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	files, err := engine.RenderWithClientProvider(chart, input, secretStore{fake.NewSimpleDynamicClient(types, installed...)})
+	var files map[string]string
+	if in.noLookup {
+		files, err = engine.Render(chart, input)
+	} else {
+		files, err = engine.RenderWithClientProvider(chart, input, objectStore{fake.NewSimpleDynamicClient(types, in.objects...)})
+	}
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	decoder := serializer.NewCodecFactory(types, serializer.EnableStrict).UniversalDeserializer()
-	var r release
 	for file, text := range files {
 		for document := range strings.SplitSeq(text, "\n---\n") {
 			if !strings.HasSuffix(file, ".yaml") || strings.TrimSpace(document) == "" {
@@ -80,12 +92,12 @@ func tryRenderChart(dir, kubernetes, name, values string, installed release) (re
 			}
 			object, _, err := decoder.Decode([]byte(document), nil, nil)
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w\n%s", file, err, document)
+				return nil, "", fmt.Errorf("%s: %w\n%s", file, err, document)
 			}
 			r = append(r, object)
 		}
 	}
-	return r, nil
+	return r, files[chart.Name()+"/templates/NOTES.txt"], nil
 }
 
 // render renders a first installation with the name "grove".

@@ -45,7 +45,8 @@ resources:
 logLevel: info
 
 # More of the server's configuration, such as `seal`, `audit` and `initialize` blocks. It is stored
-# in a ConfigMap, so pass credentials with extraEnv or extraVolumes.
+# in a ConfigMap, so pass credentials with extraEnv or extraVolumes. A first installation without a
+# `seal` block generates a static one in the secret NAME-seal-config.
 extraConfig: ""
 extraEnv: []
 extraVolumes: []

@@ -31,6 +31,37 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Values.clusterKey.existingSecret | default (printf "%s-cluster-key" (include "grove.name" .)) }}
 {{- end -}}
 
+{{- define "grove.sealSecret" -}}
+{{ include "grove.name" . }}-seal-config
+{{- end -}}
+
+{{/*
+The source of the seal: "values", "secret" if that exists, "generated" if this installation creates it, or "".
+A key is generated only with proof that there is neither a key nor data. A rendering without access to
+Kubernetes has no such proof: its lookup is empty, whereas a real one returns a list, if only of no items.
+*/}}
+{{- define "grove.sealSource" -}}
+{{- $inValues := regexMatch `(?m)^\s*"?seal"?[\s{]` .Values.extraConfig -}}
+{{- range .Values.extraEnv -}}
+  {{- $inValues = or $inValues (regexMatch "^(GROVE|BAO|VAULT)_SEAL_TYPE$" (toString .name)) -}}
+{{- end -}}
+{{- if lookup "v1" "Secret" .Release.Namespace (include "grove.sealSecret" .) -}}
+  secret
+{{- else if $inValues -}}
+  values
+{{- else if .Release.IsInstall -}}
+  {{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" -}}
+  {{- $ownClaim := printf "^data-%s-[0-9]+$" (include "grove.name" . | regexQuoteMeta) -}}
+  {{- $hasData := false -}}
+  {{- range $claims.items -}}
+    {{- $hasData = or $hasData (regexMatch $ownClaim .metadata.name) -}}
+  {{- end -}}
+  {{- if and $claims (not $hasData) -}}
+    generated
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The first three nodes admit the others, so adding nodes changes no file and restarts no pod. */}}
 {{- define "grove.config" -}}
 log_level        = {{ .Values.logLevel | quote }}

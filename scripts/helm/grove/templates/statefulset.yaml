@@ -62,7 +62,7 @@ spec:
         - name: grove
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [server, -config=/etc/grove/grove.hcl]
+          args: [server, -config=/etc/grove]
           env:
             - name: GROVE_K8S_POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -129,7 +129,13 @@ spec:
         - name: tmp
           emptyDir: {}
         - name: config
-          configMap: {name: {{ include "grove.name" . }}}
+          projected:
+            sources:
+              - configMap: {name: {{ include "grove.name" . }}}
+              - secret:
+                  name: {{ include "grove.sealSecret" . }}
+                  optional: true
+                  items: [{key: seal.hcl, path: seal.hcl, mode: 288}] # 0440
         - name: cluster-key
           secret: {secretName: {{ include "grove.keySecret" . | quote }}, defaultMode: 288} # 0440
         {{- if .Values.tls.enabled }}
