@@ -159,14 +159,17 @@ func TestScriptKeepsItsFilesInTheFolderOfRaft(t *testing.T) {
 	c.sh(unseal)
 	c.sh(storeSecret)
 	c.restart()
-	c.await(healthy)
+	c.await(answers)
+	c.want("vault status >/dev/null || echo $?", "2") // sealed
+	c.sh(unseal)
 	c.want(readSecret, "hello")
 	c.want("stat -c %a /vault/data/raft.db", "600")
 
 	// A file of another user stops the start only if the server cannot read it.
 	c.sh("chown root /vault/data/credentials.json; chmod 644 /vault/data/credentials.json")
 	c.restart()
-	c.await(healthy)
+	c.await(answers)
+	c.sh(unseal)
 	c.want(readSecret, "hello")
 	c.sh("chmod 600 /vault/data/credentials.json")
 	c.restart()
