@@ -15,9 +15,7 @@ import (
 func (s *Service) BackupOpeners() (*archive.Openers, error) {
 	sealed := s.cfg.Seal.HasKey()
 	s.cfg.Replica.View(func(m *fsm.Machine) {
-		ring := m.Keyring()
-		wrapped := !ring.Wrapped.IsZero() && ring.Wrapped.ID == ring.Last().Seal
-		sealed = sealed || wrapped || m.Membership().HasSealed()
+		sealed = sealed || seal.InUse(m)
 	})
 	if !sealed {
 		return nil, nil
