@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
@@ -202,6 +203,15 @@ type Restore struct {
 	Foreign bool
 	// Rehearsal is true if the engine must change no password in another system; see ErrRehearsal.
 	Rehearsal bool
+	// Copy is true if another cluster may still use the restored resources. The engine then changes them only
+	// when a request asks for that; see ErrCopy.
+	Copy bool
+}
+
+// RestoreOf describes the last restore of a state.
+func RestoreOf(v fsm.ScopeView) Restore {
+	at, foreign := v.Restored()
+	return Restore{At: at, Foreign: foreign, Rehearsal: v.InRehearsal(), Copy: v.IsCopy()}
 }
 
 // Client describes the sender of a request.

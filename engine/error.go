@@ -43,7 +43,25 @@ var ErrNotFound error = fsm.Errorf(fsm.NotFound, "")
 
 // ErrRehearsal is the 400 error for a change in another system that could hurt the cluster of a restored state.
 var ErrRehearsal error = fsm.Errorf(fsm.Invalid, "this cluster is a rehearsal, so it leaves the leases, passwords and "+
-	"old server of its snapshot alone: to take them over, restore without -rehearsal")
+	"old server of its snapshot alone: to take them over, "+TakeoverAdvice)
+
+// ErrCopy is the 503 error for work that waits until a restored copy takes over.
+var ErrCopy error = fsm.Errorf(fsm.Unavailable, "this cluster is a restored copy of another one, which may still run: "+
+	"to take its place, "+TakeoverAdvice)
+
+// TakeoverAdvice tells an operator how a copy or a rehearsal replaces its original.
+const TakeoverAdvice = "stop the original for good, and run `grove operator take-over`"
+
+// AwaitedTakeover returns ErrRehearsal, ErrCopy, or nil for a cluster that is neither.
+func AwaitedTakeover(v fsm.ScopeView) error {
+	switch {
+	case v.InRehearsal():
+		return ErrRehearsal
+	case v.IsCopy():
+		return ErrCopy
+	}
+	return nil
+}
 
 // ErrNeedsOperator marks the error of a revocation that is parked at once, because further attempts would do harm.
 var ErrNeedsOperator error = fsm.Errorf(fsm.Invalid, "the revocation needs an operator")

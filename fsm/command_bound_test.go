@@ -577,6 +577,7 @@ var workCases = append(slices.Concat(mfaWorkCases(), ticketWorkCases()), []workC
 	{leases.KindCommitLease, func(c *largeState) core.Command {
 		return &leases.CommitLease{Caller: c.As(c.Root), ID: "lends/intent"}
 	}},
+	{leases.KindTakeOver, func(*largeState) core.Command { return &leases.TakeOver{} }},
 	{leases.KindAbandonLease, func(*largeState) core.Command { return &leases.AbandonLease{ID: "lends/none"} }},
 	{leases.KindAmendLease, func(*largeState) core.Command { return &leases.AmendLease{ID: "lends/intent", Data: []byte("new")} }},
 	{leases.KindIssueLease, func(c *largeState) core.Command {

@@ -607,6 +607,8 @@ func (s *contractTable) addMembers() {
 	s.eachChanges("join_tokens",
 		&PutJoinToken{Hash: JoinHash{1}, TTL: time.Hour}, &UseJoinToken{Hash: JoinHash{1}, Node: NodeKey{1}})
 	s.changes("trust", &PutTrust{Trust: Trust{Version: 1, Authorities: [][]byte{s.bytes}}})
+	takeover := s.changes("lineage.Copy", &TakeOver{})
+	takeover.inCopy, takeover.exception = true, exceptFromPrimary // the standby of a copy continues it
 	s.changes("autopilot", &PutAutopilot{MinQuorum: new(uint64(3))})
 	s.changes("edge_sessions", &OpenSession{Session: SessionID{1}, Node: "n"})
 }

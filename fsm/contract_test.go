@@ -22,6 +22,7 @@ type contractCase struct {
 	probe     string
 	log       []Command // the set-up, and then the command
 	bare      bool      // the log starts on an empty machine
+	inCopy    bool      // the log starts in a restored copy of another cluster
 	mistake   Command   // follows the command in wayMistake, and erases its effect from the present
 	prepared  int       // counts the commands between one that takes and one that gives again
 	exception []contractWay
@@ -155,6 +156,11 @@ func TestGoingBackContract(t *testing.T) {
 }
 
 func (c contractCase) run(t *testing.T, base contractState, fate core.Fate) {
+	if c.inCopy {
+		m := base.thaw(t)
+		m.Restores.Last = core.LastRestore{StoreEpoch: 1, Copy: true}
+		base = contractState{m.Freeze()}
+	}
 	later := c.log[len(c.log)-1:]
 	if c.effect == effectGivesAgain || c.effect == effectTakesAgain {
 		later = c.log[len(c.log)-2-c.prepared:]
@@ -218,7 +224,10 @@ func (c contractCase) goBack(
 
 func (c contractCase) rewind(t *testing.T, way contractWay, history *core.Machine, later []Command) (m *core.Machine) {
 	var cfg RewindConfig
-	undo := func(nth int) { cfg.Undo = append(cfg.Undo, ChangeName{0, history.Index() + uint64(nth), 1}.String()) }
+	undo := func(nth int) {
+		name := ChangeName{history.Restores.Last.StoreEpoch, history.Index() + uint64(nth), 1}
+		cfg.Undo = append(cfg.Undo, name.String())
+	}
 	if c.effect == effectTakesAgain {
 		undo(1)
 	}

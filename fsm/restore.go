@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -41,10 +42,18 @@ type RestoreOptions struct {
 	ReviveCredentials bool `json:"revive_credentials,omitempty"`
 	// Rehearsal asks for Machine.BeginRehearsal. It needs RehearsalVersion.
 	Rehearsal bool `json:"rehearsal,omitempty"`
+	// TakeOver asks for Machine.TakeOver. It needs TakeoverVersion.
+	TakeOver bool `json:"take_over,omitempty"`
 }
 
 // RehearsalVersion is the cluster version from which a restore may begin a rehearsal.
 const RehearsalVersion = core.RehearsalVersion
+
+// TakeoverVersion is the cluster version from which the state of another cluster is only a copy until a takeover.
+const TakeoverVersion = core.TakeoverVersion
+
+// TakeOver is the command that ends a copy and a rehearsal.
+type TakeOver = leases.TakeOver
 
 // TimeEpochVersion is the cluster version from which a promotion continues the cluster time of the primary.
 const TimeEpochVersion = core.TimeEpochVersion
@@ -62,9 +71,15 @@ const AmendmentVersion = core.AmendmentVersion
 // OptionalLockoutVersion is the cluster version from which a mount may have mount.Lockout.ByDefault.
 const OptionalLockoutVersion = 10
 
-// BeginRehearsal marks m, the result of a merge, as a rehearsal until the next restore. A rehearsal serves clients,
-// but ends and rotates nothing that the restored state names in other systems.
-func (m *Machine) BeginRehearsal() { m.core.Restores.Last.Rehearsal = true }
+// BeginRehearsal marks m, the result of a merge, as a rehearsal until the next restore or a takeover. A rehearsal
+// serves clients, but ends and rotates nothing that the restored state names in other systems.
+func (m *Machine) BeginRehearsal() {
+	m.core.Restores.Last.Rehearsal = true
+	leases.Of(m.core).InheritAll() // so that a takeover finds their parked revocations
+}
+
+// TakeOver has the effect of the command TakeOver on m, the result of a merge.
+func (m *Machine) TakeOver() { m.core.Restores.Last.TakeOver() }
 
 // RevertPlugins names the mounts of plugins in m, a restored snapshot, that get the storage of the
 // snapshot. All other mounts of plugins keep their present storage, which may have the only copy of

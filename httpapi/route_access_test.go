@@ -337,6 +337,7 @@ var accesses = []access{
 	{"GET sys/metrics", ``, 403, 403, 200},
 	{"GET sys/pprof/heap", ``, 403, 403, 403},
 	{"GET sys/ha-status", ``, 403, 403, 200},
+	{"POST sys/grove/take-over", ``, 403, 403, 403},
 	{"POST sys/step-down", ``, 403, 403, 403},
 	{"GET sys/storage/raft/configuration", ``, 403, 403, 200},
 	{"GET sys/storage/raft/autopilot/configuration", ``, 403, 403, 200},

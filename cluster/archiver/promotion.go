@@ -56,6 +56,8 @@ type promotion struct {
 	fsm.PromotionRequest
 	config fsm.ArchiveConfig
 	report fsm.Promotion
+	// unfenced reports that the primary may go on serving, so that the promoted cluster is only a copy.
+	unfenced bool
 }
 
 // What a forced promotion accepts.
@@ -96,8 +98,10 @@ func (p *promotion) run(ctx context.Context) error {
 			p.rival.Cluster, p.rival.Since.Time().UTC().Format(time.RFC3339)))
 	}
 	var complete bool
+	p.unfenced = !claimed
 	if err := p.checkAbandoned(); err != nil {
 		p.warn(abandoned, err)
+		p.unfenced = true
 	} else if complete = p.lacksNoWrite(ctx, tenure); claimed && !complete {
 		// Until then the primary may acknowledge writes. The report counts them, and the sites never serve together.
 		task.Sleep(ctx, time.Until(primaryStops))
@@ -267,6 +271,7 @@ func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
 // install uses the cursor up, also if it fails.
 func (p *promotion) install(ctx context.Context, setup fsm.ArchiveSetup, claimed bool) (err error) {
 	m, s := p.cursor.Machine(), fsm.Succession{Setup: setup, Claimed: claimed, Complete: p.report.Complete}
+	s.Unfenced = p.unfenced
 	p.cursor, p.damage = nil, nil
 	keys := p.copyKeys
 	if p.archive != nil {

@@ -66,7 +66,20 @@ func (s *Service) confirmTenure(
 		return fmt.Errorf("this cluster has written its timeline marker, but cannot continue the archive: %w", err)
 	}
 	s.cfg.Logger.Warn("wrote a timeline marker to the archive, which did not show the promotion of this cluster")
+	s.endCopy(ctx)
 	return nil
+}
+
+// endCopy takes over the leases and static roles that a forced promotion has left to a primary that is now fenced.
+func (s *Service) endCopy(ctx context.Context) {
+	var waits bool
+	s.cfg.Replica.View(func(m *fsm.Machine) { waits = m.Maintenance().LastRestore().UntilFenced })
+	if !waits {
+		return
+	}
+	if _, err := s.cfg.Node.Propose(ctx, &fsm.TakeOver{}); err != nil {
+		s.cfg.Logger.Warn("failed to take over from the fenced primary: run `grove operator take-over`", "error", err)
+	}
 }
 
 func isReplaced(err error) bool {

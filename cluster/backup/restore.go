@@ -54,6 +54,8 @@ type Installation struct {
 	Promotion bool
 	// Rehearsal keeps the cluster away from what the state names in other systems; see fsm.Machine.BeginRehearsal.
 	Rehearsal bool
+	// TakeOver states that no other cluster acts on the state; see fsm.Machine.TakeOver.
+	TakeOver bool
 }
 
 // Install makes m the state of the cluster, and takes it over. This node must be the leader. If
@@ -87,7 +89,7 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, o fsm.Rest
 		}
 		svc.decideOnRevival(m, o)
 		return m, refusal(svc.reserveInstallation(mem, m))
-	}, Installation{Force: o.Force, Rehearsal: o.Rehearsal})
+	}, Installation{Force: o.Force, Rehearsal: o.Rehearsal, TakeOver: o.TakeOver})
 }
 
 func (svc *Service) install(
@@ -241,7 +243,7 @@ func (svc *Service) replaceState(
 	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster,
 		"snapshot_time", m.Calendar().Time(c.At),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,
-		"store_epoch", c.StoreEpoch, "rehearsal", how.Rehearsal)
+		"store_epoch", c.StoreEpoch, "rehearsal", how.Rehearsal, "copy", c.Copy)
 	svc.cfg.NoteRestore(image, svc.timeOfRestore(m, how), r.LastIndex()+2) // the snapshot itself takes an index
 	begin, expected := time.Now(), minRestoreTime+time.Duration(file.Size()/minRestoreRate)*time.Second
 	defer time.AfterFunc(svc.cfg.Raft.Scale(expected), allowTransfers).Stop()
@@ -337,6 +339,9 @@ func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.Resto
 		c = how.Merge(m, now)
 		if how.Rehearsal {
 			m.BeginRehearsal()
+		} else if how.TakeOver {
+			m.TakeOver()
+			c.Copy = false
 		}
 		if err = svc.cfg.CompleteKeys(m, now, how.Promotion); err != nil {
 			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
@@ -384,9 +389,12 @@ func (svc *Service) checkRestorable(m, now *fsm.Machine, how Installation) error
 		return rpc.RefusedError("the snapshot is not restored: " + newerVersion(m.ClusterVersion(), now))
 	}
 	if n := fsm.CountUnrevocableLeases(m, now); n > 0 && !how.Promotion {
+		remedy := "revoke them first, and wait until `sys/grove/revocations` is empty"
+		if now.IsCopy() {
+			remedy = "restore it on empty nodes. This cluster is a copy, so revoking them locks out the users of the original"
+		}
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, "+
-			"so leases of this cluster (%d) could never be revoked: "+
-			"revoke them first, and wait until `sys/grove/revocations` is empty", n))
+			"so leases of this cluster (%d) could never be revoked: %s", n, remedy))
 	}
 	return nil
 }

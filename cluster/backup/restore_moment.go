@@ -108,7 +108,7 @@ func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRe
 			return refusal(cmp.Or(lacking, err))
 		},
 		Merge:     func(_, _ *fsm.Machine) fsm.RestoreReport { return report },
-		Rehearsal: ask.Rehearsal,
+		Rehearsal: ask.Rehearsal, TakeOver: ask.TakeOver,
 	})
 }
 
@@ -151,7 +151,9 @@ func (svc *Service) installForeign(ctx context.Context, r *replay, ask fsm.Archi
 	if err != nil {
 		return fsm.RestoreReport{}, refusal(err)
 	}
-	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys(), Rehearsal: ask.Rehearsal})
+	report, err := svc.Install(ctx, m, Installation{
+		Force: true, SealKeys: r.archive.SealKeys(), Rehearsal: ask.Rehearsal, TakeOver: ask.TakeOver,
+	})
 	if err == nil {
 		rewound.complete(&report)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -172,10 +173,10 @@ func (c *Checker) checkChildren(ctx context.Context, a fsm.Adoptions) error {
 
 // connect verifies Grove's token, without which the old server would seem to have lost all others.
 func (c *Checker) connect(ctx context.Context, config fsm.AdoptionConfig) (*OldServer, error) {
-	var rehearsal bool
-	c.Store.View(func(v fsm.ClusterView) { rehearsal = v.InRehearsal() })
-	if rehearsal {
-		return nil, fmt.Errorf("%w: %w", errNotChecked, engine.ErrRehearsal)
+	var awaited error
+	c.Store.View(func(v fsm.ClusterView) { awaited = engine.AwaitedTakeover(v.In(namespace.Root)) })
+	if awaited != nil {
+		return nil, fmt.Errorf("%w: %w", errNotChecked, awaited)
 	}
 	old, err := Open(config, c.Keys, Clock{c.Now, c.Store})
 	if err == nil {

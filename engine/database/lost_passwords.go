@@ -58,7 +58,7 @@ func (s *staticRole) addInstance(instance string) {
 
 // isWatched reports whether a new server gets the password. One from a snapshot may have been replaced since.
 func (s *staticRole) isWatched(r engine.Restore) bool {
-	return len(s.Instances) > 0 && s.Next == nil && !s.fromSnapshot(r)
+	return len(s.Instances) > 0 && s.Next == nil && !s.fromSnapshot(r) && !s.isInherited(r)
 }
 
 // findLostPasswords finds the static roles whose server has not been given the present password. A promoted

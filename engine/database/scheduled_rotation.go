@@ -70,7 +70,7 @@ func dueRoles(rq *engine.Request) (names []string, err error) {
 		if err := peek(rq, staticPrefix+name, s); err != nil {
 			return nil, err
 		}
-		if at := s.nextRotation(rq.Mount.Restored); at <= rq.Now {
+		if at := s.nextRotation(rq.Mount.Restored); at <= rq.Now && !s.waitsForTakeover(rq.Mount.Restored) {
 			rows = append(rows, row{name, at})
 		}
 	}

@@ -28,6 +28,8 @@ type staticRole struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// Instances are the last servers at which Password was set; see Identified and findLostPasswords.
 	Instances []string `json:"instances,omitempty"`
+	// Created is set only for a role that was created in a restored copy; see isInherited.
+	Created token.Instant `json:"created,omitempty"`
 }
 
 // minPeriod is the minimum rotation_period.
@@ -44,6 +46,15 @@ func (s *staticRole) nextRotation(r engine.Restore) token.Instant {
 		return r.At
 	}
 	return s.Rotated.Add(s.Period)
+}
+
+// isInherited reports whether another cluster may still rotate the password, and hand it out.
+func (s *staticRole) isInherited(r engine.Restore) bool { return r.Copy && s.Created <= r.At }
+
+// waitsForTakeover reports whether no rotation may start by itself. One that a request has begun since the
+// restore goes on, because the database may already have its password.
+func (s *staticRole) waitsForTakeover(r engine.Restore) bool {
+	return s.isInherited(r) && (s.Next == nil || s.Pending <= r.At)
 }
 
 // isRepeating reports whether the unfinished rotation only sets the present password again.
@@ -108,6 +119,9 @@ func (d *backend) writeStatic(_ context.Context, rq *engine.Request) (*engine.Re
 	if !exists {
 		if err := db.checkUnshared(rq, s.Username); err != nil {
 			return nil, err
+		}
+		if rq.Mount.Restored.Copy {
+			s.Created = rq.Now
 		}
 	}
 	if s.Password != nil {
@@ -233,6 +247,10 @@ func staticCreds(_ context.Context, rq *engine.Request) (*engine.Response, error
 		if s.Error != "" {
 			rs.Warnings[0] += "; the last attempt failed: " + s.Error
 		}
+	}
+	if s.waitsForTakeover(rq.Mount.Restored) {
+		rs.Warnings = []string{"this cluster is a restored copy, so it does not rotate this password, and the " +
+			"original may have changed it: to take over, " + engine.TakeoverAdvice}
 	}
 	return rs, nil
 }

@@ -95,10 +95,10 @@ func (c *Config) waitForTick(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// notices returns none in a rehearsal, whose receivers would act on the deadlines of an old state.
+// notices returns none in a copy or a rehearsal, whose receivers would act on the deadlines of an old state.
 func (c *Config) notices() (ns fsm.Notices) {
 	c.Store.View(func(m *fsm.Machine) {
-		if !m.InRehearsal() {
+		if !m.InRehearsal() && !m.IsCopy() {
 			ns = m.Notices()
 		}
 	})

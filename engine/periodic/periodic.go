@@ -215,8 +215,7 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 	now := token.InstantOf(w.cfg.Now())
 	s.View(func(m *fsm.Machine) {
 		store, epoch, now = m.MountTable().Storage(mt.UUID), m.Epoch(), m.Now(now)
-		restored.At, restored.Foreign = m.Restored()
-		restored.Rehearsal = m.InRehearsal()
+		restored = engine.RestoreOf(m.View().In(namespace.Root))
 	})
 	in, path := namespace.Split(mt.Path)
 	return &engine.Request{

@@ -29,7 +29,8 @@ func (h *Host) DrainAll(ctx context.Context) (cut []string, reopen func(), err e
 	if len(mounts) == 0 {
 		return nil, func() {}, nil
 	}
-	if p := readPlacement(h.cfg.Cluster, mounts[0].UUID, mounts[0].Path); !p.canDrain || !p.mayRun() {
+	// A copy runs the plugins of its login methods.
+	if p := readPlacement(h.cfg.Cluster, mounts[0].UUID, mounts[0].Path); !p.canDrain || !p.primary || p.rehearsal {
 		return nil, func() {}, nil
 	}
 	reopen = func() { h.reopen(context.WithoutCancel(ctx)) }

@@ -22,6 +22,8 @@ type placement struct {
 	index    uint64
 	// rehearsal runs no process, like a standby. A plugin may rotate passwords as soon as it starts.
 	rehearsal bool
+	// ofCopy marks the mount of a secrets plugin in a restored copy, which runs no process for the same reason.
+	ofCopy bool
 	// inDeletedNamespace reports an enabled mount that a later log entry will disable.
 	inDeletedNamespace bool
 	canDrain           bool // the cluster version has fsm.DrainPlugins
@@ -45,6 +47,7 @@ func readPlacement(c Cluster, uuid, path string) (p placement) {
 				p.mount = v.MountTable().MountByUUID(uuid)
 			}
 		}
+		p.ofCopy = v.IsCopy() && !p.mount.Auth()
 		in := namespace.Of(p.mount.Path)
 		table, allowed = v.Plugins(), v.In(in).Plugins()
 		p.inDeletedNamespace = !p.disabled && in != namespace.Root && v.Namespaces().Get(in) == nil
@@ -63,8 +66,8 @@ func readPlacement(c Cluster, uuid, path string) (p placement) {
 
 func (p *placement) exists() bool { return p.mount.UUID != "" }
 
-// mayRun reports whether the cluster runs the processes of plugins.
-func (p *placement) mayRun() bool { return p.primary && !p.rehearsal }
+// mayRun reports whether the cluster runs the process of the mount.
+func (p *placement) mayRun() bool { return p.primary && !p.rehearsal && !p.ofCopy }
 
 // isGone reports whether Grove has told an operator that the mount no longer exists.
 func (p *placement) isGone() bool { return !p.exists() || p.disabled || p.inDeletedNamespace }
@@ -90,7 +93,9 @@ func (p *placement) refusalOf(c *Call) string {
 	case !p.exists() || (p.isGone() && !revokes):
 		return "it was disabled"
 	case p.rehearsal:
-		return "this cluster is a rehearsal, which runs no plugin"
+		return "this cluster is a rehearsal, which runs no plugin: to take over, " + engine.TakeoverAdvice
+	case p.ofCopy:
+		return "this cluster is a restored copy, which runs no secrets plugin: to take over, " + engine.TakeoverAdvice
 	case p.notAllowed != nil && !revokes:
 		return p.notAllowed.Error()
 	case p.unresolved != nil:

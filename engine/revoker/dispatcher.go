@@ -99,7 +99,7 @@ func (d *dispatcher) attempt(ctx context.Context, a *attempt) {
 		pause(ctx, failurePause)
 	}
 	d.called <- a
-	if a.Revocation.Parked && isUnreachable(err) {
+	if a.Revocation.Parked && !a.IsHeld() && isUnreachable(err) {
 		a.probeAfter = d.worker.retryDelay(err, a.Revocation.Attempts)
 	} else {
 		d.worker.record(ctx, d.store, &a.LeaseRevocation, err)

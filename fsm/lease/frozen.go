@@ -114,10 +114,15 @@ func (t *Table) BuildIndexes() error {
 // RevokeUnknown adds a revocation to t for each row that only the table now has, and calls added
 // with its mount. A restore uses it to revoke the resources issued after the snapshot.
 func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount string)) {
+	t.RevokeUnknownExcept(now, at, func(*Lease) bool { return false }, added)
+}
+
+// RevokeUnknownExcept is RevokeUnknown without the rows whose resources are gone.
+func (t *Table) RevokeUnknownExcept(now *Table, at token.Instant, isGone func(*Lease) bool, added func(mount string)) {
 	walkPrefix(now.rows, "", "", func(id string, l *Lease) bool {
 		if known, ok := t.Row(id); ok && known.Data == nil && l.Data != nil {
 			t.Withdraw(known) // it only held the place of this lease, and could not revoke its resource
-		} else if ok {
+		} else if ok || isGone(l) {
 			return true
 		}
 		next := *l
@@ -139,10 +144,11 @@ func (t *Table) insertRevocation(l *Lease, at token.Instant, intent bool) {
 	if intent {
 		l.Revocation.Next = at.Add(IntentLife)
 	}
+	l.holdIfInherited(at)
 	resource := l.resourceKey()
 	head := t.queueHead(resource)
 	t.insertRow(l)
-	if head == nil {
+	if head == nil && !l.Revocation.Parked {
 		putEntry(&t.queue, l.queueKey(), l.ID)
 	}
 }

@@ -54,7 +54,7 @@ func (l *Lease) check(last Header, at token.Instant) error {
 	case (l.State == Revoking) != (r.Turn > 0) || r.Turn > last.Turn || r.Since > at:
 		return fmt.Errorf("state %d with turn %d of %d, since %d, the time is %d",
 			l.State, r.Turn, last.Turn, r.Since, at)
-	case r.Parked && (r.Attempts == 0 || r.Forced):
+	case r.Parked && ((r.Attempts == 0 && !l.Inherited) || r.Forced):
 		return fmt.Errorf("parked after %d attempts, forced %v", r.Attempts, r.Forced)
 	}
 	return nil
@@ -73,6 +73,7 @@ func (z *indexes) keys() []string {
 	list("due", &z.due)
 	list("queue", &z.queue)
 	list("parked", &z.parked)
+	list("inherited", &z.inherited)
 	list("resources", &z.resourceQueues)
 	walkPrefix(z.owners, "", "", func(h string, n uint64) bool {
 		all = append(all, "owner"+h+uintKey(n))

@@ -66,6 +66,8 @@ type Lease struct {
 	Certificate []byte `cbor:"18,keyasint,omitempty"`
 	// Revision counts the changes of Data, since cluster version 10.
 	Revision uint64 `cbor:"19,keyasint,omitempty"`
+	// Inherited marks a lease that another cluster may still renew, since cluster version 11; see IsHeld.
+	Inherited bool `cbor:"20,keyasint,omitempty"`
 }
 
 // Lifetime holds the times of a lease. Its CBOR keys continue those of Lease.

@@ -11,8 +11,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Revoke turns an intent or a lease into a revocation that is due immediately. It has no effect on
-// a revocation.
+// Revoke turns an intent or a lease into a revocation that is due immediately, unless the lease is
+// Inherited. It has no effect on a revocation.
 func (t *Table) Revoke(l *Lease, at token.Instant, forced bool) {
 	if l.State == Revoking {
 		return
@@ -21,6 +21,7 @@ func (t *Table) Revoke(l *Lease, at token.Instant, forced bool) {
 	t.next.Turn++
 	after.State, after.Until, after.OwnerRemoved = Revoking, 0, false
 	after.Revocation = Revocation{Turn: t.next.Turn, Since: at, Next: at, Forced: forced}
+	after.holdIfInherited(at)
 	t.requeue(l, &after)
 }
 

@@ -48,6 +48,7 @@ type indexes struct {
 	queue             ordered.Tree[string] // mount, next attempt, turn → ID
 	parked            ordered.Tree[string] // mount, next attempt, turn → ID
 	resourceQueues    ordered.Tree[string] // mount, resource, turn → ID
+	inherited         ordered.Tree[string] // token hash, sequence → ID
 	prefixRevocations []PrefixRevocation   // oldest first; never changed in place
 	next              Header
 }
@@ -165,6 +166,9 @@ func (t *Table) hasRow(id string) bool {
 func (t *Table) insertRow(l *Lease) {
 	putEntry(&t.rows, l.ID, l)
 	t.usage.count(l, 1)
+	if l.Inherited {
+		putEntry(&t.inherited, l.inheritedKey(), l.ID)
+	}
 	if l.owned() {
 		putEntry(&t.owned, l.ownedKey(), l.ID)
 	}
@@ -183,6 +187,9 @@ func (t *Table) removeRow(l *Lease) {
 	t.notifyHeld(l, -1)
 	removeEntry(&t.rows, l.ID)
 	t.usage.count(l, -1)
+	if l.Inherited {
+		removeEntry(&t.inherited, l.inheritedKey())
+	}
 	if l.owned() {
 		removeEntry(&t.owned, l.ownedKey())
 	}

@@ -91,6 +91,7 @@ type RevocationCounts struct {
 	Pending  int // not tried yet
 	Retrying int // failed, and will be retried
 	Parked   int // failed, and retried only on request
+	Held     int // those of Parked that have not failed; see Lease.IsHeld
 }
 
 // count adds n to the counter that applies to l.
@@ -99,6 +100,9 @@ func (t *RevocationCounts) count(l *Lease, n int) {
 	case l.State != Revoking:
 	case l.Revocation.Parked:
 		t.Parked += n
+		if l.IsHeld() {
+			t.Held += n
+		}
 	case l.Revocation.Attempts > 0:
 		t.Retrying += n
 	default:

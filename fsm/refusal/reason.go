@@ -581,3 +581,6 @@ const (
 	JoinEscapesLock     Reason = 2300
 	RenamingEscapesLock Reason = 2301
 )
+
+// The reasons of takeovers.
+const TakeoverUnsupported Reason = 2310

@@ -504,6 +504,8 @@ var texts = map[Reason]string{
 	PluginPinned:         "cannot deregister the %s, which is pinned: change or delete sys/plugins/pins/%s/%s first",
 	PinnedPluginNotFound: "cannot pin the %s, which is not in the catalog: register it first",
 
+	TakeoverUnsupported: "a takeover needs cluster version %d: finish the upgrade of all servers first",
+
 	CertificatesUnsupported: "certificates need cluster version %d",
 
 	ScheduleFoldersUnsupported: "recognizing the folders of schedules needs cluster version %d",

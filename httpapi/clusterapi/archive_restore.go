@@ -25,7 +25,7 @@ var (
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
 		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean, "list_from": engine.Text,
 		"hold_again": engine.Boolean, revertPlugins: engine.Strings, "rehearsal": engine.Boolean,
-		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
+		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean, takeOverField: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
 )
@@ -108,6 +108,9 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	ask.Rehearsal = f.Boolean("rehearsal")
 	if ask.Rehearsal && rehearsalFeature.Missing(rq.Node) {
 		return ask, rehearsalFeature.Refusal()
+	}
+	if ask.TakeOver, err = readTakeOver(rq, ask.Rehearsal); err != nil {
+		return ask, err
 	}
 	if f.Has("list_from") {
 		var ok bool

@@ -184,6 +184,8 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 	}
 	if rq.Node.InRehearsal() {
 		body["rehearsal"] = true
+	} else if rq.Node.IsCopy() {
+		body["copy"] = true
 	}
 	if st.InitClaim != "" {
 		body["init_claim"] = st.InitClaim

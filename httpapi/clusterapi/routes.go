@@ -199,6 +199,7 @@ func (a *API) raftRoutes() []request.Route {
 		{Path: "sys/storage/raft/snapshot-auto/status/{name:[^/]+}", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read: request.Read(request.With(findSchedule, readScheduleStatus)),
 		}},
+		takeoverRoute(),
 		{Path: "sys/grove/check", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(needs(a.Snapshots, a.lastCheck)),
 			acl.Update: request.Query(nil, needs(a.Snapshots, a.checkReplicas)),

@@ -20,6 +20,7 @@ import (
 // restoreFields come from the query, because the body is the snapshot.
 var restoreFields = engine.Fields{
 	"dry_run": engine.Boolean, ignoreArchive: engine.Boolean, revertPlugins: engine.Strings, reviveCredentials: engine.Boolean,
+	takeOverField: engine.Boolean,
 }
 
 // revertPlugins names the mounts of plugins whose storage goes back in a restore.
@@ -48,6 +49,10 @@ func (a *API) rehearseSnapshot(rq *request.Context) (*wire.Response, error) {
 func (a *API) restoreFrom(rq *request.Context, o fsm.RestoreOptions) (*wire.Response, error) {
 	if !o.Rehearsal && rq.Input.HTTP.URL.Query().Has("rehearsal") {
 		return nil, apierror.BadRequest("rehearsal is no parameter: send the snapshot to sys/storage/raft/snapshot-rehearsal")
+	}
+	var err error
+	if o.TakeOver, err = readTakeOver(rq, o.Rehearsal); err != nil {
+		return nil, err
 	}
 	o.RevertPlugins = rq.Fields.Strings(revertPlugins)
 	o.ReviveCredentials = rq.Fields.Boolean(reviveCredentials)
@@ -80,7 +85,7 @@ type restorer interface {
 // restoreUpload restores the snapshot in the body of the request, or previews that.
 func (a *API) restoreUpload(rq *request.Context, o fsm.RestoreOptions, preview bool) (fsm.RestoreReport, error) {
 	body := wire.Upload(rq.Input.Writer, rq.Input.HTTP)
-	plain := len(o.RevertPlugins) == 0 && !o.Rehearsal && !o.ReviveCredentials
+	plain := len(o.RevertPlugins) == 0 && !o.Rehearsal && !o.ReviveCredentials && !o.TakeOver
 	switch r, ok := a.Snapshots.(restorer); {
 	case plain && preview:
 		return a.Snapshots.PreviewRestore(rq.Ctx, body, o.Force)
@@ -88,6 +93,8 @@ func (a *API) restoreUpload(rq *request.Context, o fsm.RestoreOptions, preview b
 		return a.Snapshots.RestoreSnapshot(rq.Ctx, body, o.Force)
 	case o.Rehearsal && (!ok || rehearsalFeature.Missing(rq.Node)):
 		return fsm.RestoreReport{}, rehearsalFeature.Refusal()
+	case o.TakeOver && !ok:
+		return fsm.RestoreReport{}, apierror.BadRequest("%s: restore without it, and write sys/grove/take-over", takeOverField)
 	case o.ReviveCredentials && !ok:
 		return fsm.RestoreReport{}, apierror.BadRequest("%s: the storage of this node does not support it", reviveCredentials)
 	case !ok || (len(o.RevertPlugins) > 0 && !rq.Node.SupportsVersion(fsm.CatalogVersion)):
@@ -123,7 +130,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 		rq.Warn("the archive of this cluster still opens with the unseal keys that it had before the restore: " +
 			"keep them until `grove operator rekey` has replaced them")
 	}
-	data := restoreData(rq.Clock().Calendar(), c, rehearsal)
+	data := restoreData(rq, c, rehearsal)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
 	// An error would withhold the report, which names the tokens that work again.
 	if err := awaitArchive(rq, riskOfRestore); err != nil {
@@ -151,7 +158,7 @@ func (a *API) previewRestore(rq *request.Context, o fsm.RestoreOptions) (*wire.R
 // showLocked returns what a restore and its preview know of a snapshot that the cluster cannot open.
 func showLocked(rq *request.Context, c *fsm.RestoreReport, rehearsal bool) map[string]any {
 	warnOfOtherSystems(rq, c, rehearsal)
-	data := restoreData(rq.Clock().Calendar(), c, rehearsal)
+	data := restoreData(rq, c, rehearsal)
 	for _, unknown := range []string{"tokens", "tokens_returned", "tokens_lost"} {
 		delete(data, unknown)
 	}
@@ -168,7 +175,7 @@ func showPreview(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
-	data := restoreData(rq.Clock().Calendar(), c, rehearsal)
+	data := restoreData(rq, c, rehearsal)
 	data["dry_run"] = true
 	return data
 }
@@ -221,8 +228,10 @@ func warnOfAging(rq *request.Context, c *fsm.RestoreReport, source string) {
 func warnOfOtherSystems(rq *request.Context, c *fsm.RestoreReport, rehearsal bool) {
 	switch {
 	case rehearsal:
-		rq.Warn("REHEARSAL: until the next restore, this cluster ends no restored lease in another system, rotates no " +
-			"database password, sends no notice, runs no plugin and asks no old server.")
+		rq.Warn("REHEARSAL: until `grove operator take-over`, this cluster ends no restored lease in another system, " +
+			"rotates no database password, sends no notice, runs no plugin and asks no old server.")
+	case leavesCopy(rq, c):
+		warnOfCopy(rq)
 	case c.Cluster != "" && c.Cluster != rq.State.Cluster.ClusterID:
 		rq.Warn("LEASES END HERE TOO: after the restore, this cluster ends the leases of the cluster %s and rotates its "+
 			"static roles. If that cluster still runs, this one must not reach its databases and webhooks.", c.Cluster)
@@ -302,7 +311,8 @@ func warnOfTransitKeys(rq *request.Context, changes []fsm.RestoreChange) {
 }
 
 // restoreData returns the fields that a restore and its preview share.
-func restoreData(calendar token.Calendar, c *fsm.RestoreReport, rehearsal bool) map[string]any {
+func restoreData(rq *request.Context, c *fsm.RestoreReport, rehearsal bool) map[string]any {
+	calendar := rq.Clock().Calendar()
 	data := map[string]any{
 		"snapshot_cluster_id": c.Cluster, "snapshot_index": c.Index,
 		"snapshot_time": calendar.Time(c.At).Format(time.RFC3339Nano),
@@ -311,6 +321,8 @@ func restoreData(calendar token.Calendar, c *fsm.RestoreReport, rehearsal bool) 
 	}
 	if rehearsal {
 		data["rehearsal"] = true
+	} else if leavesCopy(rq, c) {
+		data["copy"] = true
 	}
 	if !c.Keys.SealKey.IsZero() {
 		data["seal_key_id"] = fmt.Sprintf("%x", c.Keys.SealKey)

@@ -236,6 +236,9 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("from now on the archive needs the unseal keys or the seal of THIS cluster: keep them. " +
 			"A standby with another seal needs the keys too, in `grove operator standby follow -keys-file=-`")
 	}
+	if p.Restore.Copy {
+		warnOfCopy(rq)
+	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
 	warnOfAging(rq, &p.Restore, "primary")
 	warnOfLacks(rq.Warn, p.Lacks)

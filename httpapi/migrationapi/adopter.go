@@ -352,8 +352,10 @@ func (a *API) revoke(rq *request.Context, t fsm.Target) error {
 func (a *API) oldServer() (*adoption.OldServer, error) {
 	n := a.cluster
 	state, _ := readState(n.Root())
-	if n.InRehearsal() {
-		return nil, engine.ErrRehearsal
+	var awaited error
+	n.Root().View(func(v fsm.ScopeView) { awaited = engine.AwaitedTakeover(v) })
+	if awaited != nil {
+		return nil, awaited
 	}
 	config := state.Config
 	a.mu.Lock()

@@ -105,8 +105,7 @@ func (p *pendingLogin) resume(rq *request.Context) error {
 			v.StateVersion().Restores == p.StoreEpoch
 		s.Entry, _ = mounts.Get(p.MountPath)
 		s.Storage, s.Epoch = mounts.Storage(p.MountUUID), v.Epoch()
-		s.Restore.At, s.Restore.Foreign = v.Restored()
-		s.Restore.Rehearsal = v.InRehearsal()
+		s.Restore = engine.RestoreOf(v)
 		s.InheritedMaxTTL = v.InheritedMaxTTL()
 	})
 	if s.Engine = rq.Node.Engines.Of(&s.Entry); !same || s.Engine == nil {

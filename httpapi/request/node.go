@@ -126,6 +126,12 @@ func (n *Node) InRehearsal() (ok bool) {
 	return ok
 }
 
+// IsCopy reports whether the state of the local replica comes from another cluster that may still run.
+func (n *Node) IsCopy() (ok bool) {
+	n.root().View(func(v fsm.ScopeView) { ok = v.IsCopy() })
+	return ok
+}
+
 // ClusterIdentity returns the identity that the local replica has now.
 func (n *Node) ClusterIdentity() (id fsm.ClusterIdentity) {
 	n.root().View(func(v fsm.ScopeView) { id = v.ClusterIdentity() })

@@ -136,8 +136,12 @@ func showRevocation(rq *request.Context, r *fsm.LeaseRevocation) map[string]any 
 	if home != namespace.Root {
 		data["namespace"] = rq.Names().Show(home.Prefix())
 	}
-	if !v.Parked {
+	if !v.Parked || r.IsHeld() {
 		data["next_attempt"] = wire.TimeOrNull(calendar, v.Next)
+	}
+	if r.IsHeld() {
+		data["last_error"] = "the lease is inherited from another cluster, which may still renew it: to take over, " +
+			engine.TakeoverAdvice
 	}
 	return data
 }

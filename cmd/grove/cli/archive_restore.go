@@ -126,6 +126,9 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	if f.rehearsal { // an earlier release refuses the field
 		body["rehearsal"] = true
 	}
+	if f.takeOver {
+		body["take_over"] = true
+	}
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo
 	}
@@ -137,7 +140,6 @@ func (f *archiveRestore) run(s *session, args []string) error {
 			return err
 		}
 	}
-	f.warnUnasked(s)
 	a, err := s.replay("restoring from the archive", "restore", f.ignoreArchive.addTo(body))
 	if err != nil {
 		return err

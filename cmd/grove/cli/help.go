@@ -232,6 +232,7 @@ var examples = map[string]string{
 	"operator rekey":                     "grove operator rekey -key-shares=5 -key-threshold=3",
 	"operator rotate-ca":                 "grove operator rotate-ca",
 	"operator seal-key":                  "grove operator seal-key -data-dir=/var/lib/grove",
+	"operator take-over":                 "grove operator take-over",
 	"operator step-down":                 "grove operator step-down",
 	"operator raft autopilot get-config": "grove operator raft autopilot get-config",
 	"operator raft autopilot set-config": "grove operator raft autopilot set-config -cleanup-dead-servers=true " +

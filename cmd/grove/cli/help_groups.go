@@ -32,7 +32,7 @@ var helpGroups = map[string][]helpGroup{
 	"operator": {
 		{"Checks", []string{"diagnose", "slow-requests", "check", "usage"}},
 		{"Nodes", []string{"init", "join-token", "raft", "step-down", "rotate-ca"}},
-		{"Recovery", []string{"archive", "standby", "generate-root"}},
+		{"Recovery", []string{"archive", "standby", "take-over", "generate-root"}},
 		{"Seal and keys", []string{
 			"seal-status", "unseal", "seal", "rekey", "key-status", "rotate", "seal-key", "rotate-seal-key",
 		}},

@@ -68,7 +68,6 @@ func (f *restoreFlags) run(s *session, args []string) error {
 	if err := f.confirm(s, source, size); err != nil {
 		return err
 	}
-	f.warnUnasked(s)
 	a, err := f.upload(s, source, size)
 	if err != nil {
 		return fmt.Errorf("error restoring the snapshot: %w", err)
@@ -147,6 +146,9 @@ func (f *restoreFlags) upload(s *session, source *snapshotSource, size int64) (*
 	}
 	if f.revive {
 		query.Set("revive_credentials", "true")
+	}
+	if f.takeOver {
+		query.Set("take_over", "true")
 	}
 	if f.dryRun {
 		activity = "comparing"

@@ -29,6 +29,7 @@ const (
 type planFlags struct {
 	dryRun, details bool
 	rehearsal       bool
+	takeOver        bool
 	yes             yesFlag
 }
 
@@ -36,16 +37,10 @@ func (f *planFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan of the restore, and change nothing")
 	c.Flags().BoolVar(&f.details, "details", false, "with -dry-run: show all lists instead of one screen")
 	c.Flags().BoolVar(&f.rehearsal, "rehearsal", false,
-		"serve, but end no restored lease and rotate no password in other systems, until the next restore")
+		"serve, but end no restored lease and rotate no password in other systems, not even on request")
+	c.Flags().BoolVar(&f.takeOver, "take-over", false,
+		"the cluster that saved the state has stopped for good: end its leases on time, and rotate its passwords")
 	f.yes.register(c)
-}
-
-// warnUnasked precedes a restore that nobody has confirmed. The warnings of the server come only after it.
-func (f *planFlags) warnUnasked(s *session) {
-	if !f.dryRun && !f.rehearsal && !f.asks(s) && !s.client.PrintsOnly() {
-		s.warn("WARNING: after this restore, the cluster ends the restored leases and rotates the static roles in " +
-			"their databases and webhooks. To try a backup of a cluster that still runs, use -rehearsal.")
-	}
 }
 
 // showsPlan reports whether the output is a plan, and not the whole report.
@@ -83,7 +78,8 @@ type restorePlan struct {
 
 // alarm matches the warnings that a plan repeats in full. It has rows of its own for the others.
 var alarm = lazyregexp.New(
-	`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|ENDED CREDENTIALS|LEASES END|REHEARSAL|THE END OF|the last write|the leader runs)`)
+	`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|ENDED CREDENTIALS|LEASES END|` +
+		`THIS IS A COPY|REHEARSAL|THE END OF|the last write|the leader runs)`)
 
 // gapWarning matches the warnings of a dry run that has passed a gap.
 var gapWarning = lazyregexp.New(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)

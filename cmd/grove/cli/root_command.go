@@ -231,6 +231,7 @@ func newOperatorGroup(env *process.Env) *cobra.Command {
 		newOperatorGenerateRoot(env),
 		newOperatorMembers(env),
 		newOperatorStepDown(env),
+		newOperatorTakeOver(env),
 		newOperatorJoinToken(env),
 		newOperatorRotateCA(env),
 		newOperatorSealKey(env),

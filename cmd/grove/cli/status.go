@@ -128,7 +128,7 @@ func (s *session) groveRows(whole map[string]any) (rows []output.Row) {
 		{"Max Cluster Version", "max_cluster_version"},
 		{"Redundancy Zone", "redundancy_zone"},
 		{"Unhealthy Cause", "unhealthy_cause"}, {"Unhealthy Reason", "unhealthy_reason"},
-		{"Common Outage", "common_outage"}, {"Rehearsal", "rehearsal"},
+		{"Common Outage", "common_outage"}, {"Rehearsal", "rehearsal"}, {"Restored Copy", "copy"},
 	} {
 		if value, ok := a.Fields[c.key]; ok {
 			whole[c.key] = value

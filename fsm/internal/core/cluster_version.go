@@ -76,6 +76,7 @@ import (
 //   - BatchFilterVersion: a revocation by filter, and a holder's lock by filter, stop batch tokens.
 //   - lockEscapeVersion: no change takes a token out of a lock.
 //   - EndedCredentialsVersion: the restore of a snapshot revives no credential that has ended.
+//   - TakeoverVersion: the restored state of another cluster is a copy with inherited leases until a takeover.
 const ClusterVersion = 11
 
 // The changes of cluster version 1. Two more have no constant here, because the proposer checks

@@ -35,6 +35,8 @@ type Hooks struct {
 	RevokingUnknown []func(*Machine, Target)
 	RevokingMatches []func(*Machine, RecentRevocation)           // the tokens of a path or a filter
 	RevokingPrefix  []func(m *Machine, path string, forced bool) // all that was issued at path
+	// RevokingTokens runs before any other revocation of tokens that a request asks for, and its result after it.
+	RevokingTokens []func(*Machine) (done func())
 	// NotedRequest runs before a request that has a RequestNote. The function that it returns is
 	// called if the request succeeds.
 	NotedRequest []func(*Machine, *ForRequest) (applied func())

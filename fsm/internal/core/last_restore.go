@@ -9,6 +9,9 @@ import (
 // RehearsalVersion is the cluster version from which a restore may begin a rehearsal.
 const RehearsalVersion = 10
 
+// TakeoverVersion is the cluster version from which the state of another cluster is only a copy until a takeover.
+const TakeoverVersion = 11
+
 // WideBoundsVersion is the cluster version from which Apply checks the present bounds; see Bound.
 const WideBoundsVersion = 10
 
@@ -34,6 +37,35 @@ type LastRestore struct {
 	// TimeEpoch counts the promotions that have replaced the cluster time of this site. Within one epoch, cluster
 	// time never goes back. Since TimeEpochVersion.
 	TimeEpoch uint64 `cbor:"7,keyasint,omitempty"`
+	// Copy reports that the state comes from another cluster that may still run. This cluster then acts on
+	// the restored resources in other systems only on request, or when the other one cannot use them any more.
+	// Since TakeoverVersion.
+	Copy bool `cbor:"20,keyasint,omitempty"`
+	// UntilFenced marks a Copy that a promotion has made of a primary which was no copy itself. The fencing of
+	// that primary ends it.
+	UntilFenced bool `cbor:"21,keyasint,omitempty"`
+}
+
+// AwaitsTakeover reports whether the cluster is a copy or a rehearsal.
+func (l *LastRestore) AwaitsTakeover() bool { return l.Copy || l.Rehearsal }
+
+// TakeOver ends a copy and a rehearsal.
+func (l *LastRestore) TakeOver() { l.Copy, l.UntilFenced, l.Rehearsal = false, false, false }
+
+// Inherits reports whether another cluster may still act on the state m, which is about to replace the state now.
+func Inherits(m, now *Machine, way Way) bool {
+	switch {
+	case !now.Meta.Supports(TakeoverVersion):
+		return false
+	case way.Promotion:
+		return way.Unfenced
+	}
+	// A rehearsal of an earlier cluster version has neither Copy nor marked leases.
+	_, foreign := now.Restored()
+	earlierRehearsal := now.Restores.Last.Rehearsal && foreign && !now.Restores.Last.Copy
+	// A takeover since the snapshot was that of another original if the salt has changed.
+	formerCopy := m.Restores.Last.Copy && m.Meta.Cluster.Salt != now.Meta.Cluster.Salt
+	return m.Meta.Cluster.ClusterID != now.Meta.Cluster.ClusterID || earlierRehearsal || formerCopy
 }
 
 // Restored returns the time of the last restore, 0 if there was none, and whether the snapshot came
@@ -55,9 +87,16 @@ type restoreRecord struct{ Last LastRestore }
 func (*restoreRecord) BelongsTo() Side { return Site }
 
 func (r *restoreRecord) Merge(mg *RestoreMerge) {
+	// Going back is no takeover, and the standby of a copy continues it.
+	before := mg.Present.Restores.Last
+	if mg.Promotion {
+		before = r.Last
+	}
 	r.Last = LastRestore{
-		StoreEpoch: max(r.Last.StoreEpoch, mg.Present.Restores.Last.StoreEpoch) + 1,
-		Restored:   mg.Restored.Meta.At, Snapshot: mg.Snapshot.At, Cluster: mg.Snapshot.Cluster.ClusterID,
+		Copy:        mg.Inherits || before.Copy,
+		UntilFenced: mg.Inherits && mg.Promotion && !before.AwaitsTakeover(),
+		StoreEpoch:  max(r.Last.StoreEpoch, mg.Present.Restores.Last.StoreEpoch) + 1,
+		Restored:    mg.Restored.Meta.At, Snapshot: mg.Snapshot.At, Cluster: mg.Snapshot.Cluster.ClusterID,
 		Rehearsal: mg.Promotion && r.Last.Rehearsal, // the standby of a rehearsal continues it
 		TimeEpoch: mg.Present.Restores.Last.TimeEpoch,
 	}

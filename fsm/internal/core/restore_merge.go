@@ -15,6 +15,7 @@ type Way struct {
 	Revive    bool // the credentials of a snapshot work again, even if the present state knows that they have ended
 	Promotion bool // a standby takes over the state of its primary
 	Complete  bool // the state that the standby takes over has all log entries of the primary
+	Unfenced  bool // the promotion has not stopped the primary
 	// RealNow is the real time of a promotion that continues the primary's cluster time, and otherwise 0. Such
 	// a promotion may set the standby's cluster time back. Since TimeEpochVersion.
 	RealNow token.Instant
@@ -28,6 +29,7 @@ type RestoreMerge struct {
 	Present      *Machine // read-only; in a promotion, it is empty for the areas of the side Data
 	PresentEpoch uint64
 	SameCluster  bool // the snapshot comes from this cluster; always false in a promotion
+	Inherits     bool // see the function Inherits
 	// These fields describe the snapshot before the merge.
 	Snapshot        Metadata
 	SnapshotVersion revokedpath.Version

@@ -49,6 +49,20 @@ func (m *Machine) RevokeTree(ref forest.Ref, cause string) {
 	m.Tokens.EndTree(ref, EventTokenRevoked, cause)
 }
 
+// BeginRevocation precedes a revocation of tokens that a request asks for, and that RevokeTree does not carry
+// out. The caller calls done after it.
+func (m *Machine) BeginRevocation() (done func()) {
+	var ends []func()
+	for _, hook := range m.Hooks.RevokingTokens {
+		ends = append(ends, hook(m))
+	}
+	return func() {
+		for _, end := range ends {
+			end()
+		}
+	}
+}
+
 // RecordSelfRevocation records in the log that a client has asked to revoke its own key, and that
 // the key did not work at that time. A restore that would make the key work again ends its token;
 // see Rewind. Any unauthenticated client can cause this command, so it changes no state.
@@ -93,6 +107,7 @@ func (c *RevokeOrphan) Apply(m *Machine, x *ApplyContext) Result {
 	if r, ok := m.Tokens.CheckOrphaning(ref); !ok {
 		return r
 	}
+	defer m.BeginRevocation()()
 	m.Meta.Events.AddToken(EventTokenRevoked, CauseOrphan, m.Tokens.Forest.Token(ref))
 	m.Tokens.RevokeOrphan(ref)
 	return Result{Count: 1}
@@ -145,6 +160,7 @@ func (m *Machine) revokePrefix(prefix string, forced bool) Result {
 	if path == "" {
 		return Refuse(Invalid, refusal.EmptyPrefix)
 	}
+	defer m.BeginRevocation()()
 	for _, hook := range m.Hooks.RevokingPrefix {
 		hook(m, path, forced)
 	}

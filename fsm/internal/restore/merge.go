@@ -25,6 +25,7 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 	mg := &core.RestoreMerge{
 		Way: way, Restored: m, PresentEpoch: now.Epoch(), SameCluster: !way.Promotion && OriginMismatch(m, now) == "",
 		Snapshot: m.Meta, SnapshotVersion: m.StateVersion(), SnapshotHasKeys: len(m.Keyring().Keys) > 0, Kept: kept,
+		Inherits: core.Inherits(m, now, way),
 	}
 	at, aged := max(m.Meta.At, now.Meta.At), Aging(m, now, now.Meta.At)
 	if way.RealNow != 0 {
@@ -53,7 +54,7 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 	return RestoreReport{
 		Cluster: mg.Snapshot.Cluster.ClusterID, Index: mg.Snapshot.Index, At: mg.Snapshot.At,
 		StoreEpoch: m.Restores.Last.StoreEpoch, Effects: &RestoreEffects{Changes: mg.Kept},
-		Aged: aged,
+		Aged: aged, Copy: m.Restores.Last.Copy,
 	}
 }
 

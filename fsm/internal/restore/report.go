@@ -39,6 +39,8 @@ type RestoreReport struct {
 	Aged time.Duration `json:"aged,omitempty"`
 	// KeepsEnded reports that the restore of a snapshot leaves ended what has ended since; see core.RestoreEnded.
 	KeepsEnded bool `json:"keeps_ended,omitempty"`
+	// Copy is core.LastRestore.Copy of the result.
+	Copy bool `json:"copy,omitempty"`
 	// Effects is nil if the leader runs a release that does not report them.
 	Effects *RestoreEffects `json:"effects,omitempty"`
 	// Later is nil unless the restore is one to a moment; see Rewind.

@@ -56,6 +56,9 @@ func (v Scope) Restored() (at token.Instant, foreign bool) { return v.m.Restored
 // InRehearsal reports whether the last restore has begun a rehearsal.
 func (v Scope) InRehearsal() bool { return v.m.Restores.Last.Rehearsal }
 
+// IsCopy reports whether the state comes from another cluster that may still run; see core.LastRestore.
+func (v Scope) IsCopy() bool { return v.m.Restores.Last.Copy }
+
 // PrecedesRehearsal reports whether the cluster is in a rehearsal that may have begun after at.
 func (v Scope) PrecedesRehearsal(at token.Instant) bool {
 	return v.InRehearsal() && at <= v.m.Restores.Last.Restored

@@ -29,6 +29,8 @@ routes:
       dry_run: Only reports what the restore would change.
       revive_credentials: Also brings back the tokens, uses, keys, passwords, users and secret IDs that have ended
         since the snapshot.
+      take_over: States that the cluster which saved the snapshot has stopped for good. Otherwise the snapshot of
+        another cluster makes this one a [copy](../backups.md#a-copy-of-another-cluster).
     data:
       +: restore_report
       credentials_ended: (integer; optional) The sum of the `changes` with the effect `ended`. It is missing if ended
@@ -39,9 +41,10 @@ routes:
   - route: POST sys/storage/raft/snapshot-rehearsal
     like: POST sys/storage/raft/snapshot
     summary: Restores a snapshot as a [rehearsal](../backups.md#rehearsing-a-restore).
-    description: Until the next restore, the cluster serves, but ends and rotates nothing that the snapshot
+    description: Until a takeover or the next restore, the cluster serves, but ends and rotates nothing that the snapshot
       names in other systems. It needs cluster version 10.
     parameters:
+      take_over: It is refused, because a rehearsal does not take over.
       force: Allows the snapshot of another cluster, as `snapshot-force` does.
     errors:
       400: The file is damaged, or it comes from another cluster and `force` is missing. Nothing was changed.
@@ -52,10 +55,17 @@ routes:
     description: The cluster needs the `seal` block of the other one, or must have been initialized
       with its seal key. Otherwise, send the snapshot's unseal keys to `sys/unseal` of the same node.
       An encrypted snapshot waits there for up to 24 hours, and the last key restores it. Afterwards, only the
-      tokens of the snapshot work.
+      tokens of the snapshot work, and the cluster is a [copy](../backups.md#a-copy-of-another-cluster) until it
+      takes over.
     errors:
       400: The file is damaged, or it comes from another cluster and this cluster has open leases,
         or the key service does not unwrap its seal key, or it is encrypted and nothing opens it.
+
+  - route: POST sys/grove/take-over
+    summary: Lets a [restored copy](../backups.md#a-copy-of-another-cluster) or a rehearsal replace its original.
+    description: The cluster then ends the restored leases on time, rotates the static roles, sends notices and runs
+      secrets plugins. If the original still runs, that locks out its applications. In any other cluster, the
+      request changes nothing. It needs cluster version 11.
 
   - route: POST sys/storage/raft/snapshot-auto/config/{name}
     summary: Creates or replaces a schedule, by which the leader saves snapshots in S3 or on its own
@@ -219,6 +229,7 @@ objects:
         `token`, `token_uses` and `token_key` name the accessors of tokens that have ended, have lost uses or
         lifetime, or have a new key.
       rehearsal: (boolean; optional) It is true if the restore begins a [rehearsal](../backups.md#rehearsing-a-restore).
+      copy: (boolean; optional) It is true if the cluster is a [copy](../backups.md#a-copy-of-another-cluster) afterwards.
       dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
       index: (integer; optional) The log index of the restore.
       state_hash: (string; optional) The hash of the restored state.

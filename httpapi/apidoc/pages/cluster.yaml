@@ -151,6 +151,8 @@ routes:
       seal_pending: (string) Why that is not the configured seal. It is empty otherwise.
       seal_failure: (string) Why the last check of the key service has failed. It is empty otherwise.
       role: (string) It is `primary` unless the cluster is a [standby](../standby.md).
+      copy: (boolean; optional) It is true if the cluster is a [restored copy](../backups.md#a-copy-of-another-cluster)
+        and no rehearsal.
       rehearsal: (boolean; optional) It is true if the cluster is a [rehearsal](../backups.md#rehearsing-a-restore).
       memory_level: (string) The `level` of the [memory budget](#memory).
       cluster_address: (string) The address at which other nodes reach this one.

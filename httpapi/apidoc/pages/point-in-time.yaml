@@ -140,6 +140,8 @@ routes:
       undo: The later changes to undo. Each is named by its `name`, by the ID of its request,
         or by the accessor of the token that made it.
       force: Allows the archive of another cluster.
+      take_over: States that the cluster of the archive has stopped for good. Otherwise the archive of another cluster
+        makes this one a [copy](../backups.md#a-copy-of-another-cluster).
       rehearsal: Begins a [rehearsal](../backups.md#rehearsing-a-restore). It needs cluster version 10.
       revert_rules: Accepts that the restore undoes the edits in `reverted_rules`.
       list_from: The name of the change with which `later_changes` begins. Only a dry run takes it.

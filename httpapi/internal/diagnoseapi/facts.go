@@ -60,6 +60,7 @@ type facts struct {
 	pluginUses   pluginuse.Uses
 	incidents    fsm.Incidents
 	rehearsal    bool
+	isCopy       bool
 
 	restoreTraces   restoreTraces
 	traceErr        error
@@ -180,7 +181,7 @@ func (f *facts) readSettings(v fsm.ClusterView) {
 	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = v.Audit().Devices, v.SnapshotKeys(), v.Memory(), v.Metrics()
 	f.lastBackup, f.schedules = v.Maintenance().LastBackup(), v.Maintenance().Schedules()
 	f.archive, f.cleanedUp = v.Maintenance().Archive(), v.Membership().CleanedUp()
-	f.rehearsal = v.InRehearsal()
+	f.rehearsal, f.isCopy = v.InRehearsal(), v.IsCopy()
 	f.leaseQuotas = v.LeaseQuotas().All()
 	for _, s := range fsm.Switches() {
 		if !v.Enforces(s) {

@@ -67,16 +67,29 @@ func checkRevocations(f *facts) (found []diagnosis.Finding) {
 			})
 		}
 	}
-	if f.rehearsal { // it parks the revocations of all restored leases
+	const takeOver = "grove operator take-over"
+	switch {
+	case f.rehearsal: // it parks the revocations of all restored leases
 		found = append(found, diagnosis.Finding{
 			Severity:    diagnosis.Warning,
 			Problem:     fmt.Sprintf("This cluster is a rehearsal (%d revocations are parked).", f.metrics.Revocations.Parked),
 			Consequence: "It ends no restored lease, rotates no database password, sends no notice and runs no plugin.",
-			Advice:      "If this cluster must replace the original, stop that, and restore again without -rehearsal.",
-			Commands:    []string{"grove operator raft snapshot restore -force FILE"},
+			Advice:      "If this cluster must replace the original, stop that for good, and take over.",
+			Commands:    []string{takeOver},
 		})
-	} else {
-		add(diagnosis.Critical, "parked", f.metrics.Revocations.Parked)
+	case f.isCopy:
+		found = append(found, diagnosis.Finding{
+			Severity: diagnosis.Warning,
+			Problem: fmt.Sprintf("This cluster is a restored copy of another one (%d revocations are parked for that).",
+				f.metrics.Revocations.Held),
+			Consequence: "Restored database users stay until their maximum TTL. It rotates no restored password, " +
+				"sends no notice and runs no secrets plugin.",
+			Advice:   "If this cluster must replace the original, stop that for good, and take over.",
+			Commands: []string{takeOver},
+		})
+	}
+	if !f.rehearsal {
+		add(diagnosis.Critical, "parked", f.metrics.Revocations.Parked-f.metrics.Revocations.Held)
 	}
 	add(diagnosis.Warning, "retrying", f.metrics.Revocations.Retrying)
 	for _, right := range f.missingRights {

@@ -18,8 +18,7 @@ func ReadMount(rq *request.Context, mt *mount.Mount) *engine.Request {
 	call.Mount.DefaultTTL, call.Mount.MaxTTL = request.EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
 	rq.Scope().View(func(v fsm.ScopeView) {
 		call.Storage = engine.NewTx(v.MountTable().Storage(mt.UUID))
-		call.Mount.Restored.At, call.Mount.Restored.Foreign = v.Restored()
-		call.Mount.Restored.Rehearsal = v.InRehearsal()
+		call.Mount.Restored = engine.RestoreOf(v)
 	})
 	return call
 }

@@ -108,10 +108,15 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (c *fsm.RenewLease, data 
 	for range 2 {
 		rq.Warnings = warnings
 		c.Expires, c.MaxTTL = leaseExpiry(rq, l, terms, increment)
+		until := c.Expires
+		if l.Inherited { // any earlier deadline could shorten the one that the other cluster has set
+			c.Expires = max(c.Expires, l.Expires)
+			until = l.LatestEnd()
+		}
 		if terms.Make == nil {
 			break
 		}
-		if err := terms.Make(ctx, rq.Clock().Time(c.Expires)); err != nil {
+		if err := terms.Make(ctx, rq.Clock().Time(until)); err != nil {
 			return nil, nil, FinalError(rq, err)
 		}
 		if !rq.Outbound().HasLostMuchOf(c.Expires.Sub(rq.State.Now), rq.State.Now) {

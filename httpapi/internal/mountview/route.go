@@ -30,8 +30,7 @@ func FindRoute(rq *request.Context) *request.Route {
 		rq.ReadClock(v)
 		if s.Entry, found = v.MountTable().Containing(rq.Path); found {
 			s.Storage, s.Epoch = v.MountTable().Storage(s.Entry.UUID), v.Epoch()
-			s.Restore.At, s.Restore.Foreign = v.Restored()
-			s.Restore.Rehearsal = v.InRehearsal()
+			s.Restore = engine.RestoreOf(v)
 			s.InheritedMaxTTL = v.InheritedMaxTTL()
 			if s.Entry.Type == mount.PluginType {
 				s.PluginPaths = v.PluginOwner(s.Entry.UUID).Paths

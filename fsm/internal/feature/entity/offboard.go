@@ -45,6 +45,7 @@ func (c *Offboard) Preselection() core.PreselectionRequest {
 }
 
 func (c *Offboard) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	defer m.BeginRevocation()()
 	id, e, stored := x.ResolveOwner(m, c.Entity)
 	if e.ID != id && (stored || c.Disable) { // the caller's policies name the ID before a merge
 		return core.Refuse(core.Invalid, refusal.EntityNotFound, c.Entity)

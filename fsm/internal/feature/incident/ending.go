@@ -123,6 +123,7 @@ func (c *EndCredentials) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	if in.EndedAt == 0 || c.size() > endingStep {
 		return core.Refuse(core.Invalid, refusal.InvalidEndingStep, endingStep)
 	}
+	defer m.BeginRevocation()()
 	for _, key := range c.Locks {
 		in.liftLock(m, ordered.At(m.Tokens.HolderLocks.ByToken, string(key)))
 	}
@@ -139,7 +140,7 @@ func (c *EndCredentials) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	}
 	for _, id := range c.Leases {
 		if l, ok := leases.Of(m).Table.Row(id); ok && l.State == lease.Active {
-			leases.Of(m).Table.Revoke(l, x.At, false)
+			leases.Of(m).RevokeOnRequest(l)
 		}
 	}
 	for _, e := range c.Entries {

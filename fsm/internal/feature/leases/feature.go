@@ -30,6 +30,7 @@ const (
 	KindPutLeaseQuota      core.Kind = 330
 	KindDeleteLeaseQuota   core.Kind = 331
 	KindChangeCertificates core.Kind = 380
+	KindTakeOver           core.Kind = 700
 )
 
 // Feature describes this package to the core.
@@ -37,7 +38,7 @@ var Feature = core.Feature{
 	Commands: []core.Command{
 		new(BeginLease), new(CommitLease), new(AbandonLease), new(IssueLease), new(RenewLease),
 		new(RevokeLease), new(FinishRevocation), new(FailRevocation), new(RetryRevocation), new(EndLeases),
-		new(PutLeaseQuota), new(DeleteLeaseQuota), new(ChangeCertificates), new(AmendLease),
+		new(PutLeaseQuota), new(DeleteLeaseQuota), new(ChangeCertificates), new(AmendLease), new(TakeOver),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Leases), new(Certificates), new(LeaseQuotas)} },
 	AddHooks: func(h *core.Hooks) {
@@ -49,9 +50,12 @@ var Feature = core.Feature{
 			return CertificatesOf(m).Table.TokenCount()
 		})
 		h.RevokingPrefix = append(h.RevokingPrefix, func(m *core.Machine, path string, forced bool) {
+			Of(m).releaseBelow(path)
 			Of(m).revokeBelow(path, forced)
 			CertificatesOf(m).revokeBelow(path)
 		})
+		h.RevokingToken = append(h.RevokingToken, releaseTree)
+		h.RevokingTokens = append(h.RevokingTokens, releaseRevoked)
 		h.MountLeft = append(h.MountLeft, leaveMount)
 		h.MountLeft = append(h.MountLeft, core.MovingQuotas(moveQuotas))
 		h.DeathsApplied = append(h.DeathsApplied, restore.With(keepLeaseEnds))

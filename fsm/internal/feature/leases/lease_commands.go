@@ -185,14 +185,10 @@ func (*RevokeLease) Traits() core.Traits   { return core.Traits{RelievesBudget: 
 
 func (c *RevokeLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	l, ok := resolveLease(m, x, c.ID)
-	switch {
-	case !ok || l.State == lease.Intended:
+	if !ok || l.State == lease.Intended {
 		return core.Result{}
-	case l.State == lease.Revoking:
-		Of(m).Table.RetryNow(l, m.Meta.At, false)
-	default:
-		Of(m).Table.Revoke(l, m.Meta.At, false)
 	}
+	Of(m).RevokeOnRequest(l)
 	return core.Result{Count: 1}
 }
 

@@ -48,7 +48,7 @@ func CountUnrevocableLeases(snapshot, now *core.Machine) (n int) {
 		return 0
 	}
 	Of(now).Table.Walk("", "", func(l *lease.Lease) bool {
-		if _, known := Of(snapshot).Table.Row(l.ID); !known {
+		if _, known := Of(snapshot).Table.Row(l.ID); !known && !endedAtOrigin(l, &snapshot.Meta, &now.Meta) {
 			n++
 		}
 		return true
@@ -78,6 +78,9 @@ func keepLeaseEnds(rw *restore.Part) {
 		}
 		if l.State == lease.Intended && stored {
 			continue // an engine may still be creating its resource
+		}
+		if stored && !there.Inherited {
+			l = past.Table.Release(l, now)
 		}
 		past.Table.Revoke(l, now, false)
 		if l, _ = past.Table.Row(l.ID); !stored && l.Certificate == nil {

@@ -50,8 +50,15 @@ func (ls *Leases) Init(m *core.Machine) {
 }
 
 func (ls *Leases) RemoveToken(h token.Hash) { ls.Table.OwnerRemoved(h) }
-func (ls *Leases) Reclaim()                 { ls.Table.Reclaim(ls.meta.At, LeaseStep) }
-func (ls *Leases) ReclaimPending() bool     { return ls.Table.Pending() || ls.quotas.Recounting() }
+
+func (ls *Leases) Reclaim() {
+	ls.continueTakeover()
+	ls.Table.Reclaim(ls.meta.At, LeaseStep)
+}
+
+func (ls *Leases) ReclaimPending() bool {
+	return ls.Table.Pending() || ls.quotas.Recounting() || ls.takeoverPending()
+}
 
 // addEvent adds the event for a change of a lease; see lease.Table.OnChange.
 func (ls *Leases) addEvent(old, l *lease.Lease) {
@@ -65,7 +72,7 @@ func (ls *Leases) addEvent(old, l *lease.Lease) {
 		e.Type = core.EventLeaseIssued
 	case l.State == lease.Active:
 		e.Type = core.EventLeaseRenewed
-	case l.Revocation.Parked:
+	case l.Revocation.Parked && !l.IsHeld():
 		e.Type = core.EventLeaseParked
 	case l.Revocation.Attempts > old.Revocation.Attempts:
 		e.Type = core.EventLeaseFailed
@@ -341,7 +348,10 @@ func (ls *Leases) Merge(mg *core.RestoreMerge) {
 		ls.keepAmendments(Of(mg.Present))
 	}
 	if !mg.Preview {
-		ls.revokeIssuedSince(Of(mg.Present))
+		if mg.Inherits {
+			ls.InheritAll()
+		}
+		ls.revokeIssuedSince(Of(mg.Present), &mg.Snapshot)
 		keepAllowances(mg)
 	}
 }
@@ -359,9 +369,10 @@ func keepAllowances(mg *core.RestoreMerge) {
 
 // revokeIssuedSince revokes all leases of the present state now that are missing in ls, the
 // restored snapshot. They were issued after the snapshot.
-func (ls *Leases) revokeIssuedSince(now *Leases) {
+func (ls *Leases) revokeIssuedSince(now *Leases, snapshot *core.Metadata) {
 	enabled := ls.mounts.UUIDs()
-	ls.Table.RevokeUnknown(&now.Table, ls.meta.At, func(uuid string) {
+	ended := func(l *lease.Lease) bool { return endedAtOrigin(l, snapshot, now.meta) }
+	ls.Table.RevokeUnknownExcept(&now.Table, ls.meta.At, ended, func(uuid string) {
 		if _, disabled := ordered.Get(ls.mounts.Disabled, uuid); enabled[uuid] || disabled {
 			return
 		}

@@ -45,6 +45,7 @@ func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 // Revoke is Apply with the function that ends the batch tokens, which runs only on success. Its result
 // becomes RevocationReport.FiltersMerged.
 func (c *RevokeByFilter) Revoke(m *core.Machine, x *core.ApplyContext, endBatchTokens func(*filter.Filter) bool) core.Result {
+	defer m.BeginRevocation()()
 	if c.Dialect > m.FilterDialect() {
 		return core.Refuse(core.Invalid, refusal.FilterDialectUnsupported, core.DialectVersion)
 	}

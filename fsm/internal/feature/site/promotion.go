@@ -11,6 +11,7 @@ type Succession struct {
 	Setup    ArchiveSetup
 	Claimed  bool // the archive has the claim
 	Complete bool // see Promotion
+	Unfenced bool // nothing stops the primary yet
 	// RealNow is the real time of the promotion. Without it, the result keeps the cluster time of the standby.
 	RealNow token.Instant
 }
@@ -22,7 +23,7 @@ func MergePromoted(m *core.Machine, now *core.Machine, s Succession) restore.Res
 	u, seal := Of(m), now.Keyring().Last().Seal
 	theirs, c := u.archive, &u.archive
 	u.setUpArchive(s.Setup, seal) // so that the merge links none of the keys that this retires
-	way := core.Way{Promotion: true, Complete: s.Complete}
+	way := core.Way{Promotion: true, Complete: s.Complete, Unfenced: s.Unfenced}
 	if now.Meta.Supports(core.TimeEpochVersion) {
 		way.RealNow = s.RealNow
 	}

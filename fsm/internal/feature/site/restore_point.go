@@ -50,4 +50,6 @@ type ArchiveRestore struct {
 	HoldAgain bool `json:"hold_again,omitempty"`
 	// Rehearsal sets core.LastRestore.Rehearsal. It needs core.RehearsalVersion.
 	Rehearsal bool `json:"rehearsal,omitempty"`
+	// TakeOver clears core.LastRestore.Copy. It needs core.TakeoverVersion.
+	TakeOver bool `json:"take_over,omitempty"`
 }

@@ -1,0 +1,85 @@
+package lease
+
+import (
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// LatestEnd returns the time beyond which no cluster can have renewed the lease.
+func (l *Lease) LatestEnd() token.Instant {
+	if !l.Renewable {
+		return l.Expires
+	}
+	return max(l.Expires, l.Issued.Add(l.MaxTTL))
+}
+
+// IsHeld reports whether the row is the revocation of an inherited lease that waits for its LatestEnd.
+func (l *Lease) IsHeld() bool { return l.Revocation.Parked && l.Revocation.Attempts == 0 }
+
+// holdIfInherited parks a revocation while another cluster may still use its resource. A parked revocation
+// delays no other one of the same resource.
+func (l *Lease) holdIfInherited(at token.Instant) {
+	if r := &l.Revocation; l.Inherited && !r.Forced && !r.Parked && at < l.LatestEnd() {
+		r.Parked, r.Next, r.Attempts, r.Error = true, l.LatestEnd(), 0, ""
+	}
+}
+
+// inheritedKey returns the row's key in the index of the inherited rows.
+func (l *Lease) inheritedKey() string { return string(l.Owner[:]) + uintKey(l.Seq) }
+
+// InheritAll marks every row as Inherited, but for those of certificates, which have no resource.
+func (t *Table) InheritAll(at token.Instant) {
+	t.Walk("", "", func(l *Lease) bool {
+		if l.Certificate != nil {
+			return true
+		}
+		if l = t.setInherited(l, true); l.State == Revoking {
+			after := *l
+			after.holdIfInherited(at)
+			t.requeue(l, &after)
+		}
+		return true
+	})
+}
+
+// Release makes an inherited row an ordinary one. Its revocation, if it has one, is due immediately.
+func (t *Table) Release(l *Lease, at token.Instant) *Lease {
+	if !l.Inherited {
+		return l
+	}
+	if l = t.setInherited(l, false); l.State == Revoking {
+		t.RetryNow(l, at, false)
+		l, _ = t.Row(l.ID)
+	}
+	return l
+}
+
+func (t *Table) setInherited(l *Lease, inherited bool) *Lease {
+	after := *l
+	after.Inherited = inherited
+	putEntry(&t.rows, l.ID, &after)
+	if inherited {
+		putEntry(&t.inherited, l.inheritedKey(), l.ID)
+	} else {
+		removeEntry(&t.inherited, l.inheritedKey())
+	}
+	return &after
+}
+
+// HasInherited reports whether any row is Inherited.
+func (t *Table) HasInherited() bool { return ordered.Len(t.inherited) > 0 }
+
+// WalkInherited yields the inherited rows, sorted by their owners.
+func (t *Table) WalkInherited(yield func(*Lease) bool) { t.walkInherited("", yield) }
+
+// WalkInheritedOf yields the inherited rows of a token, also those that have ended.
+func (t *Table) WalkInheritedOf(owner token.Hash, yield func(*Lease) bool) {
+	t.walkInherited(string(owner[:]), yield)
+}
+
+func (t *Table) walkInherited(prefix string, yield func(*Lease) bool) {
+	walkPrefix(t.inherited, prefix, "", func(_, id string) bool {
+		l, _ := t.Row(id)
+		return yield(l)
+	})
+}
