@@ -56,7 +56,7 @@ func tokenExists(t *testing.T, n *harness.Node, h token.Hash) bool {
 }
 
 // TestRestore: a restore through any node replaces the state on all nodes. Tokens revoked since the
-// snapshot return, and the report counts them.
+// snapshot stay revoked, unless the request revives them. The report then counts them.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3)
@@ -68,8 +68,20 @@ func TestRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back.Tokens != 3 || back.Returned != 1 || back.Lost != 1 || back.StoreEpoch != 1 {
-		t.Errorf("restored %+v, want 3 tokens of which 1 returned, 1 lost, store epoch 1", back)
+	if !back.KeepsEnded || back.Tokens != 2 || back.Returned != 0 || back.Lost != 1 || back.StoreEpoch != 1 {
+		t.Errorf("restored %+v, want 2 tokens of which none returned, 1 lost, store epoch 1", back)
+	}
+	for _, n := range c.Nodes {
+		if !tokenExists(t, n, kept) || tokenExists(t, n, revoked) {
+			t.Errorf("%s has lost the live token, or has the revoked one", n.Name)
+		}
+	}
+	back, err = c.Followers()[1].RestoreSnapshotWith(ctx, bytes.NewReader(file), fsm.RestoreOptions{ReviveCredentials: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if back.KeepsEnded || back.Tokens != 3 || back.Returned != 1 || back.StoreEpoch != 2 {
+		t.Errorf("restored %+v, want 3 tokens of which 1 returned, store epoch 2", back)
 	}
 	m, err := snapshot.Read(bytes.NewReader(file))
 	if err != nil {
@@ -80,7 +92,7 @@ func TestRestore(t *testing.T) {
 			t.Errorf("%s has another content than the snapshot", n.Name)
 		}
 		n.View(func(m *fsm.Machine) {
-			if len(m.Membership().All()) != 3 || m.Maintenance().LastRestore().StoreEpoch != 1 || m.Check() != nil {
+			if len(m.Membership().All()) != 3 || m.Maintenance().LastRestore().StoreEpoch != 2 || m.Check() != nil {
 				t.Errorf("%s: members %v, lineage %+v, check %v", n.Name, m.Membership().All(), m.Maintenance().LastRestore(), m.Check())
 			}
 		})
@@ -309,5 +321,33 @@ func TestRestoreDoesNotWaitForABusyLeader(t *testing.T) {
 	}
 	if !tokenExists(t, n, later) {
 		t.Error("a later token is gone")
+	}
+}
+
+// TestRestoreOfLostWrites: a cluster that has started from an old disk and used the log indexes again does not take
+// the tokens of the lost writes for revoked ones.
+func TestRestoreOfLostWrites(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 1)
+	n := c.Nodes[0]
+	n.Kill()
+	older := copyData(t, n)
+	n.Start()
+	awaitTokens(t, n)
+	lost := create(c, n, 0)
+	file := saveSnapshot(t, n)
+	saved, err := snapshot.Read(bytes.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Crash(older)
+	awaitTokens(t, n)
+	for passed := false; !passed; {
+		create(c, n, 0)
+		n.View(func(m *fsm.Machine) { passed = m.Index() > saved.Index() })
+	}
+	report, err := n.RestoreSnapshot(ctx, bytes.NewReader(file), false)
+	if err != nil || report.KeepsEnded || !tokenExists(t, n, lost) {
+		t.Errorf("got %+v and %v, want a restore that brings the lost token back", report, err)
 	}
 }

@@ -49,7 +49,8 @@ const (
 type contractWay string
 
 const (
-	waySnapshot  contractWay = "restore of a snapshot"
+	waySnapshot  contractWay = "restore of a snapshot that revives credentials"
+	wayKeepEnded contractWay = "restore of a snapshot"
 	wayMoment    contractWay = "restore to a moment"
 	wayUndo      contractWay = "restore to a moment that names the command"
 	wayMistake   contractWay = "restore to a moment that names a later mistake"
@@ -118,10 +119,18 @@ func (c contractCase) holds(fate core.Fate, side core.Side) map[contractWay]bool
 	for _, way := range c.exception {
 		holds[way] = !holds[way]
 	}
+	holds[wayKeepEnded] = holds[waySnapshot] || (takes && c.endsCredential())
 	if c.mistake != nil {
 		holds[wayMistake] = holds[wayMoment]
 	}
 	return holds
+}
+
+// endsCredential reports whether a case that takes access away ends a credential, and not a rule.
+func (c contractCase) endsCredential() bool {
+	return slices.ContainsFunc([]string{"token", "revoked_", "leases"}, func(rows string) bool {
+		return strings.HasPrefix(c.probe, rows)
+	})
 }
 
 // shows reports whether the case needs that fate. With a mere change, most fates act like Undone.
@@ -204,8 +213,8 @@ func (c contractCase) goBack(
 ) *core.Machine {
 	m := moment.thaw(t)
 	switch way {
-	case waySnapshot:
-		restore.Merge(m, present, core.Way{})
+	case waySnapshot, wayKeepEnded:
+		restore.Merge(m, present, core.Way{Revive: way == waySnapshot})
 	case wayAtStandby:
 		site.MergePromoted(m, present, Succession{Complete: true})
 	case wayAtPrimary:

@@ -13,18 +13,14 @@ import (
 var waysBackRows = []struct{ change, contractCase string }{
 	{"a new token", "CreateToken changes tokens"},
 	{"the renewal of a token that survives", "RenewToken changes tokens"},
-	{"the revocation of a token", "RevokeToken takes tokens"},
-	{"a spent use", "UseToken takes tokens"},
+	{"the end of a credential", "RevokeToken takes tokens"},
 	{"a spent budget", "SpendBudget takes token_budgets"},
-	{"the rotation of an API key", "RotateToken takes token_rotations.Key"},
 	{"a lock", "PutLock takes locks"},
-	{"an offboarding", "Offboard takes tokens"},
-	{"the spending of an approval", "CollectAccess takes tickets"},
 	{"a new or edited policy", "PutPolicy changes policies"},
 	{"the deletion of a policy", "DeletePolicy takes policies"},
 	{"the deletion of a token role", "DeleteRole takes roles"},
 	{"the deletion of an offer", "DeleteOffer takes offers"},
-	{"the deletion of an engine's role or user", "Transact takes stored"},
+	{"the deletion of an engine's role", "Transact takes stored"},
 	{"the deletion of a group", "DeleteGroup takes groups"},
 	{"a new mount", "EnableMount changes mounts"},
 	{"the disabling of a mount", "DisableMount takes mounts"},
@@ -58,7 +54,7 @@ func TestGoldenTableOfWaysBack(t *testing.T) {
 		_, side := contractProbe(t, m, cases[i].probe)
 		holds := cases[i].holds(contractFate(t, m, cases[i].command()), side)
 		table += fmt.Sprintf("| %s | %s | %s | %s |\n",
-			row.change, kept[holds[wayMoment]], kept[holds[waySnapshot]], whose[holds[wayAtPrimary]])
+			row.change, kept[holds[wayMoment]], kept[holds[wayKeepEnded]], whose[holds[wayAtPrimary]])
 	}
 	text, err := os.ReadFile(page)
 	at := regexp.MustCompile(`(?s)<!-- generated: ways back -->\n(.*)<!-- end of ways back -->`).FindSubmatchIndex(text)

@@ -171,8 +171,15 @@ func (m *engineMount) applyLog(history *fsm.Machine, log []fsm.Command) {
 	}
 }
 
-func (m *engineMount) restoreSnapshot() {
+func (m *engineMount) restoreSnapshot() { m.restore(m.thaw(m.moment)) }
+
+func (m *engineMount) reviveSnapshot() {
 	restored := m.thaw(m.moment)
+	restored.ReviveCredentials()
+	m.restore(restored)
+}
+
+func (m *engineMount) restore(restored *fsm.Machine) {
 	restored.MergeClusterState(m.Store.Leader)
 	m.install(restored.Freeze())
 }

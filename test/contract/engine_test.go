@@ -121,6 +121,10 @@ func (m *engineMount) goBackEachWay(t *testing.T) {
 	}
 	fromPresent("snapshot", func() {
 		m.restoreSnapshot()
+		m.checkEndedCredentials(then, now)
+	})
+	fromPresent("snapshot that revives credentials", func() {
+		m.reviveSnapshot()
 		m.checkEntries(m.withPasswords(then), now, entryAfterSnapshot)
 		m.checkRetired()
 	})
@@ -201,6 +205,36 @@ func (m *engineMount) checkEntries(then, now map[string][]byte, outcome entryOut
 		want, decided := outcome(class, then[key], now[key])
 		if decided && !reflect.DeepEqual(got[key], want) {
 			m.Errorf("%s: got %q (exists: %t), want %q", key, got[key], got[key] != nil, want)
+		}
+	}
+}
+
+// checkEndedCredentials expects what entryAfterSnapshot does, except that credentials stay ended. In a method with
+// credentials, the checks of its clients prove that the layout declares them all.
+func (m *engineMount) checkEndedCredentials(then, now map[string][]byte) {
+	want, got := m.withPasswords(then), m.entries(m.Store.Leader)
+	for key, value := range now {
+		if class := m.layout.Find(key).Class; class == storage.Revocation || class == storage.UseMark {
+			want[key] = value
+		}
+	}
+	hasCredentials := false
+	for key, value := range then {
+		o := m.layout.Find(key)
+		if o.Class != storage.OneTime && (o.Admits == nil || !o.Admits(value)) {
+			continue
+		}
+		hasCredentials = m.isMethod
+		if want[key] = now[key]; now[key] == nil {
+			delete(want, o.IndexOf(key, value))
+		} else if len(o.SecretFields) > 0 {
+			want[key] = got[key]
+		}
+	}
+	m.checkEntries(want, now, entryAfterSnapshot)
+	if hasCredentials {
+		for _, check := range m.holds {
+			check()
 		}
 	}
 }

@@ -123,7 +123,7 @@ type token struct {
 	role                     *role  // nil unless a token role has issued it
 	madeWith                 rights // the right that its creation needed
 	maxEnd                   time.Time
-	offboarded               bool // unlike a revocation, this outlasts a restore
+	offboarded               bool // unlike a revocation, this outlasts a restore that revives credentials
 	tokenState
 }
 
@@ -397,9 +397,9 @@ func (m *model) save() *backup {
 	return b
 }
 
-// restore returns to a backup. Renewals, locks, disabled entities, offboardings, plans and the spending of
-// budgets outlast it. stored has the service tokens that the server had just before.
-func (m *model) restore(b *backup, stored map[*token]bool) {
+// revive returns to a backup with its credentials. Renewals, locks, disabled entities, offboardings, plans and the
+// spending of budgets outlast it. stored has the service tokens that the server had just before.
+func (m *model) revive(b *backup, stored map[*token]bool) {
 	m.clusterState = clusterState{maps.Clone(b.policies), b.password}
 	for budget, spent := range b.spent {
 		if budget.customer == "" && !slices.ContainsFunc(m.tokens,
@@ -441,20 +441,27 @@ func (m *model) restore(b *backup, stored map[*token]bool) {
 	}
 }
 
-// rewind returns to a moment of the archive. Beyond what outlasts a restore, the later revocations, spent
-// uses, shortened lifetimes, rotations, deletions of entities and policies, lost memberships and changes of the
-// password hold.
-func (m *model) rewind(moment *backup, stored map[*token]bool) {
+// restore is revive, but the later revocations, spent uses, shortened lifetimes, rotations and changes of the
+// password hold. A deleted entity returns without its tokens.
+func (m *model) restore(b *backup, stored map[*token]bool) {
 	present := m.save()
-	m.restore(moment, stored)
+	m.revive(b, stored)
 	m.password = present.password
-	maps.DeleteFunc(m.policies, func(name string, _ policy) bool { _, ok := present.policies[name]; return !ok })
-	for t := range moment.tokens {
+	for t := range b.tokens {
 		t.tokenState = present.tokens[t]
+		t.revoked = t.revoked || (t.owner != nil && present.entities[t.owner].deleted && !t.owner.deleted)
 	}
 	for _, k := range m.keys {
 		k.keyState = present.keys[k]
 	}
+}
+
+// rewind returns to a moment of the archive. Beyond what outlasts a restore, the deletions of entities and policies
+// and lost memberships hold.
+func (m *model) rewind(moment *backup, stored map[*token]bool) {
+	present := m.save()
+	m.restore(moment, stored)
+	maps.DeleteFunc(m.policies, func(name string, _ policy) bool { _, ok := present.policies[name]; return !ok })
 	for _, e := range m.entities {
 		e.deleted = present.entities[e].deleted
 		for _, g := range present.entities[e].groups {

@@ -196,8 +196,11 @@ func (n *node) install(m *fsm.Machine) {
 func (n *node) SetLayouts(l storage.Layouts) { n.layouts = l }
 
 // restore does what the leader does with a snapshot that an operator restores.
-func (n *node) restore(s state) {
+func (n *node) restore(s state, revive bool) {
 	m := n.load(s)
+	if revive {
+		m.ReviveCredentials()
+	}
 	m.SetLayouts(n.layouts)
 	m.MergeClusterState(n.machine)
 	n.install(m)

@@ -69,6 +69,9 @@ var plantedBugs = []plantedBug{
 	{"revoked-certificate-logs-in", "a login ignores Grove's own revocations", "log in with an issued certificate", []edit{
 		{"httpapi/internal/enginecall/client_certificate.go", "(c fsm.Certificate) bool { return c.RevokedAt != 0", "(c fsm.Certificate) bool { return c.RevokedAt != 0 && !PLANTED"},
 	}},
+	{"restore-revives-credentials", "a restore revives the credentials that have ended since its backup", "restores the backup", []edit{
+		{"fsm/internal/restore/merge.go", "if !way.Revive &&", "if !PLANTED && !way.Revive &&"},
+	}},
 	{"restore-undoes-offboarding", "a restore revives offboarded tokens, and entities that were disabled and deleted", "restores the backup", []edit{
 		{"fsm/internal/core/entities_and_groups.go", "if a.Meta.Supports(CreatorVersion) {", "if !PLANTED && a.Meta.Supports(CreatorVersion) {"},
 	}},

@@ -255,11 +255,16 @@ func restoreStep(g *generator) step {
 	if g.w.backup == nil {
 		return saveStep(g)
 	}
-	return adminStep("restore", "restores the backup", func(w *world) bool {
+	text, revive, model := "restores the backup", g.percent(40), (*world).restore
+	if revive {
+		text, model = text+" and revives its credentials", (*world).revive
+	}
+	return adminStep("restore", text, func(w *world) bool {
 		if w.backup == nil {
 			return false
 		}
-		w.goBack(w.backup, func() { w.node.restore(w.snapshot) }, w.restore)
+		w.goBack(w.backup, func() { w.node.restore(w.snapshot, revive) },
+			func(b *backup, stored map[*token]bool) { model(w, b, stored) })
 		return true
 	})
 }

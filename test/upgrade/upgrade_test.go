@@ -65,7 +65,7 @@ func TestRollingUpgrade(t *testing.T) {
 	stopLoad()
 	c.t.Logf("%d requests of the load and %d reads of the checks, none failed", c.load.requests.Load(), c.reads)
 
-	c.run(c.current, c.Nodes[0], "operator", "raft", "snapshot", "restore", backup)
+	c.run(c.current, c.Nodes[0], "operator", "raft", "snapshot", "restore", "-revive-credentials", backup)
 	c.verifyReplicas()
 	c.verifyExpectations(afterRestore(beforeBackup))
 }

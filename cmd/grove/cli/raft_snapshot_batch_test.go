@@ -6,7 +6,7 @@ import (
 )
 
 // TestRestoreOfBatchTokens checks that a restore treats batch tokens like stored tokens. Tokens
-// older than the snapshot work, even if revoked later. Newer tokens are invalid, even if no write
+// older than the snapshot work if the restore revives them. Newer tokens are invalid, even if no write
 // came in between.
 func TestRestoreOfBatchTokens(t *testing.T) {
 	t.Parallel()
@@ -27,7 +27,7 @@ func TestRestoreOfBatchTokens(t *testing.T) {
 	mustBeDenied(t, s.addrs[0], before, "token", "lookup")
 	since = append(since, issue())
 	for range 2 { // a second restore of the same file undoes the first
-		run("operator", "raft", "snapshot", "restore", file)
+		run("operator", "raft", "snapshot", "restore", "-revive-credentials", file)
 		for _, addr := range s.addrs {
 			mustRun(t, addr, before, "token", "lookup")
 			for _, id := range since {

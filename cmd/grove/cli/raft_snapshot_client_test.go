@@ -38,12 +38,12 @@ func TestSnapshotWithVaultClient(t *testing.T) {
 				return nil
 			},
 		} {
-			mustRun(t, s.addrs[0], s.root, "token", "revoke", id)
-			mustBeDenied(t, s.addrs[0], id, "token", "lookup")
+			later := mustRun(t, s.addrs[0], s.root, "token", "create", "-field=token", "-ttl=1h")
 			if err := restore(); err != nil {
 				t.Errorf("form %d, way %d: %v", form, how, err)
 			}
 			mustRun(t, s.addrs[0], id, "token", "lookup")
+			mustBeDenied(t, s.addrs[0], later, "token", "lookup")
 		}
 		if got := inspectFile(t, file); got["live_tokens"].(float64) < 2 {
 			t.Errorf("form %d: inspect: %v", form, got)

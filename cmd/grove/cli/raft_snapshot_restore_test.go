@@ -50,7 +50,7 @@ func TestRestoreAfterAnIncident(t *testing.T) {
 			}
 		}
 	}
-	wantReport(run("operator raft snapshot restore -dry-run", file))
+	wantReport(run("operator raft snapshot restore -revive-credentials -dry-run", file))
 	content := cmdtest.ReadFile(t, file)
 	for query, want := range map[string]int{
 		"?dry_run": http.StatusOK, "-force?dry-run=1": http.StatusOK, "?dry_run=maybe": http.StatusBadRequest,
@@ -65,7 +65,7 @@ func TestRestoreAfterAnIncident(t *testing.T) {
 	}
 	mustBeDenied(t, addr, revoked, "token", "lookup")
 
-	wantReport(run("operator raft snapshot restore", file))
+	wantReport(run("operator raft snapshot restore -revive-credentials", file))
 	mustRun(t, addr, revoked, "token", "lookup")
 	if status := callStatus(t, addr, locked, "GET", "auth/token/lookup-self", ""); status != http.StatusForbidden {
 		t.Errorf("the locked token gets %d after the restore, want 403", status)

@@ -22,7 +22,11 @@ func TestSnapshotCarriesTheForest(t *testing.T) {
 	c.WantOutput(c.Nodes[1], 0, "Saved and verified", "operator", "raft", "snapshot", "save", file)
 	revoke(c, c.Nodes[0], parent)
 	later := c.Create(c.Nodes[0], c.Root, map[string]any{"ttl": "1h"})
-	c.WantOutput(c.Nodes[2], 0, "tokens_returned", "operator", "raft", "snapshot", "restore", file)
+	c.WantOutput(c.Nodes[2], 0, "credentials_ended", "operator", "raft", "snapshot", "restore", file)
+	c.AwaitVoters(3)
+	wantOnAllNodes(c, http.StatusForbidden, parent, child, grandchild, revoked, later)
+
+	c.WantOutput(c.Nodes[2], 0, "tokens_returned", "operator", "raft", "snapshot", "restore", "-revive-credentials", file)
 	c.AwaitVoters(3)
 
 	wantOnAllNodes(c, http.StatusOK, parent, child, grandchild)

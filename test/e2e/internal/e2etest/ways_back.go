@@ -74,13 +74,14 @@ func markMoment(s *Site) GoBack {
 	}
 }
 
+// markSnapshot also revives the credentials, so it brings back as much as an operator can.
 func markSnapshot(s *Site) GoBack {
 	s.T.Helper()
 	backup := filepath.Join(s.T.TempDir(), "backup")
 	s.WantOutput(s.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
 	return func(...string) *Driver {
 		s.T.Helper()
-		s.WantOutput(s.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", backup)
+		s.WantOutput(s.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-revive-credentials", backup)
 		return s.Driver
 	}
 }

@@ -1,0 +1,85 @@
+package restore_test
+
+import (
+	"testing"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/setting"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+func revokeToken(b *fsmtest.Fixture, h token.Hash) {
+	b.MustApply(&core.RevokeToken{Caller: b.As(b.Root), Target: core.Target{Token: h}})
+}
+
+func TestSnapshotKeepsRevocationsOfTreesAndOfParentsAlone(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	top, parent := b.CreateToken(b.Root, nil), b.CreateToken(b.Root, nil)
+	below, orphan := b.CreateToken(top, nil), b.CreateToken(parent, nil)
+	backup := b.Clone()
+	revokeToken(b, top)
+	b.MustApply(&core.RevokeOrphan{Caller: b.As(b.Root), Target: core.Target{Token: parent}})
+	report := b.Restore(backup, 10)
+	b.WantAlive(false, top, below, parent)
+	b.WantAlive(true, orphan)
+	if c := report.Effects.Changes; report.Returned != 0 || len(c) != 1 || c[0].Effect != core.RestoreEnded || c[0].Count != 3 {
+		t.Errorf("got %d returned tokens and the changes %+v, want only three that stay ended", report.Returned, c)
+	}
+}
+
+func TestOnlyAStateThatDescendsFromTheSnapshotKnowsWhatHasEnded(t *testing.T) {
+	// Each case gets the fixture just after the snapshot. older is an earlier one.
+	for name, c := range map[string]struct {
+		prepare func(b *fsmtest.Fixture, older *core.Machine)
+		knows   bool
+	}{
+		"the same cluster":                {func(*fsmtest.Fixture, *core.Machine) {}, true},
+		"after a restore of the same one": {func(b *fsmtest.Fixture, _ *core.Machine) { b.Restore(b.Clone(), 0) }, true},
+		"after a restore of an older one": {func(b *fsmtest.Fixture, older *core.Machine) { b.Restore(older, 0) }, false},
+		"an older disk":                   {func(b *fsmtest.Fixture, older *core.Machine) { b.M = older }, false},
+		"a cluster that has taken it over": {func(b *fsmtest.Fixture, _ *core.Machine) {
+			b.M = fsmtest.RestoreAt(b.T, fsmtest.NewClusterNamed(b.T, "heir", core.ClusterVersion), b.M, b.At)
+		}, true},
+		"a cluster that has taken an older one over": {func(b *fsmtest.Fixture, older *core.Machine) {
+			b.M = fsmtest.RestoreAt(b.T, fsmtest.NewClusterNamed(b.T, "heir", core.ClusterVersion), older, b.At)
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := fsmtest.NewCurrentFixture(t)
+			leaked := b.CreateToken(b.Root, nil)
+			older := b.Clone()
+			b.MustApply(&core.Tick{})
+			newer := b.CreateToken(b.Root, nil)
+			backup := b.Clone()
+			c.prepare(b, older)
+			revokeToken(b, leaked)
+			if report := b.Restore(backup, 10); report.KeepsEnded != c.knows {
+				t.Errorf("got KeepsEnded %t, want %t", report.KeepsEnded, c.knows)
+			}
+			b.WantAlive(!c.knows, leaked)
+			b.WantAlive(true, newer)
+		})
+	}
+}
+
+func TestSnapshotKeepsDeletedAndReplacedClientsEnded(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	put := func(name, value string) {
+		b.MustApply(&core.PutSetting{Entry: setting.Entry{Key: "oidc/client/" + name, Value: []byte(value)}})
+	}
+	const saved, replaced = `{"instance":"1"}`, `{"instance":"2"}`
+	for _, name := range []string{"deleted", "replaced", "edited"} {
+		put(name, saved)
+	}
+	backup := b.Clone()
+	put("deleted", "")
+	put("replaced", replaced)
+	put("edited", `{"instance":"1","key":"other"}`)
+	b.Restore(backup, 0)
+	for name, want := range map[string]string{"deleted": "", "replaced": replaced, "edited": saved} {
+		if got, _ := b.M.Settings().Get("oidc/client/" + name); string(got) != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
