@@ -38,7 +38,7 @@ func (x *index) earliestDeadline(start, ttl time.Duration) time.Duration {
 // That needs a deadline that nothing moves, because a renewal in progress may overtake a refusal.
 func (w *World) deathByExpiry(t *token, id history.Token) {
 	renews := func(o *history.Operation) bool { return o.Kind == history.Renew }
-	if t.parent != 0 || w.h.renewed[id] != 0 || slices.ContainsFunc(t.ops, renews) {
+	if t.parent != 0 || slices.ContainsFunc(t.ops, renews) {
 		return
 	}
 	for _, o := range t.ops {

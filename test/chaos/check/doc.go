@@ -55,13 +55,13 @@
 // While the clocks of a majority are ahead, the cluster's time may leap to their reading. A token that
 // lives then may end earlier by that much, and by no more. No other shift of clocks excuses anything.
 //
-// A restore undoes the operations since its backup, except those on locks. The rules about tokens
-// therefore apply to each branch of a history: a sequence of operations without the undone ones.
-// A restore that brings back too much breaks P1 or P3, and one that brings back too little loses
-// tokens or uses.
+// A restore undoes the creations since its backup. It keeps the locks, and the revocations, uses and
+// renewals of the backup's tokens. The rules about tokens therefore apply to each branch of a
+// history: a sequence of operations without the undone ones. A restore that revives a token or a use
+// breaks P1 or P3, and one that brings back too little loses tokens or uses.
 //
-// An operation that overlaps the save or the restore may go either way, and nodes may answer with
-// errors during the restore itself.
+// A creation that overlaps the save or the restore may go either way, and nodes may answer with
+// errors during the restore itself. A check that is repeated across a restore may be charged again.
 //
 // # Items
 //

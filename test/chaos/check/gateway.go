@@ -82,7 +82,7 @@ func (w *World) addPayment(t *token, r *gatewayRequest) {
 }
 
 // mustBeFree reports whether the servers must recognize o as a repeat. A leap of the cluster's time
-// makes them forget earlier.
+// makes them forget earlier, and so does a restore.
 func (w *World) mustBeFree(r *gatewayRequest, o *history.Operation) bool {
 	from, to := r.payment.Invoke, o.Return
 	for _, earlier := range r.checks {
@@ -90,7 +90,8 @@ func (w *World) mustBeFree(r *gatewayRequest, o *history.Operation) bool {
 			to = max(to, earlier.Return) // an earlier check may take effect after o
 		}
 	}
-	return to-from < freeRepeatTime && !w.run.mayLeap(from, to)
+	return to-from < freeRepeatTime && !w.run.mayLeap(from, to) &&
+		!w.run.duringRestore(&history.Operation{Invoke: from, Return: to})
 }
 
 // gatewayRepeats checks the answers to repeats. The checkers of uses find a repeat that is charged.

@@ -10,9 +10,10 @@ import (
 type index struct {
 	h *history.History
 	// parents has the parent of each token, by number: 0 for the root of a tree.
-	parents  []history.Token
-	restores []*restore // in their order
-	locks    lockTable
+	parents   []history.Token
+	creations []*history.Operation // of each token, by number; nil for the root token
+	restores  []*restore           // in their order
+	locks     lockTable
 	// sealRotations are the acknowledged rotations of the seal key.
 	sealRotations []*history.Operation
 	// clockSteps are the faults that shift the clocks of a majority.
@@ -26,10 +27,14 @@ func newIndex(h *history.History) *index {
 		most = max(most, h.Operations[i].Token)
 	}
 	x := &index{h: h, parents: make([]history.Token, most+1), restores: findRestores(h), judged: tally{}}
+	x.creations = make([]*history.Operation, most+1)
 	for i := range h.Operations {
 		switch o := &h.Operations[i]; {
-		case o.Kind == history.Create && !o.Request.Orphan:
-			x.parents[o.Token] = o.By
+		case o.Kind == history.Create:
+			x.creations[o.Token] = o
+			if !o.Request.Orphan {
+				x.parents[o.Token] = o.By
+			}
 		case o.Kind == history.RotateSealKey && o.Outcome == history.Applied:
 			x.sealRotations = append(x.sealRotations, o)
 		}

@@ -226,10 +226,23 @@ func (it *item) restoresThatMayUndo(e, o *history.Operation) (found []*restore) 
 	return found
 }
 
-// remembersThrough reports whether a restore keeps the end and the uses of the item in any case. It
-// keeps all used passcodes, all revocations of certificates, the storage of plugins and the locks of namespaces,
-// brings no ticket back, and lets no token be adopted again that its backup lacks.
+// credentialTopics are those whose ends and uses a restore keeps if its backup has the item.
+var credentialTopics = []history.Topic{
+	history.NarrowedTokens, history.BoundTokens, history.TeamToken, history.ImportedKeys, history.AccessTokens,
+	history.OutsideUsers, history.OldToken, history.OldPassword, history.OldSecretID,
+}
+
+// remembersThrough reports whether a restore keeps the end and the uses of the item in any case. Besides the
+// credentialTopics, it keeps all used passcodes, all revocations of certificates, the storage of plugins and the
+// locks of namespaces, brings no ticket back, and lets no token be adopted again that its backup lacks.
 func (it *item) remembersThrough(r *restore) bool {
+	provesSaved := func(e *history.Operation) bool {
+		return (e.Kind == history.IssueItem || e.Kind == history.UseItem) && e.Outcome == history.Applied &&
+			e.Return < r.save.Invoke
+	}
+	if slices.Contains(credentialTopics, it.topic) && it.find(provesSaved) != nil {
+		return true
+	}
 	mayBeInBackup := func(e *history.Operation) bool { return e.Kind == history.UseItem && e.Invoke <= r.save.Return }
 	return it.topic == history.Passcode || it.topic == history.Certificate || it.topic == history.TiedCertificate ||
 		it.topic == history.PluginSecret || it.topic == history.LockedTeam || it.topic.IsTicket() ||

@@ -96,7 +96,7 @@ func TestImports(t *testing.T) {
 		"a revoked key works":          revoked().op(use, yes, 30, 35).breaks("import"),
 		"an import revives a key":      revoked().op(issue, yes, 30, 35).answering(created).breaks("import"),
 		"a later backup revives a key": revoked().restored(30, 40).op(use, yes, 50, 55).breaks("import"),
-		"the revocation is undone":     imported().restored(16, 30).op(end, yes, 22, 25).op(use, yes, 40, 45).keeps(),
+		"the revocation is undone":     imported().restored(16, 30).op(end, yes, 22, 25).op(use, yes, 40, 45).breaks("import"),
 		"the import is undone, and the revocation finds nothing": imported().restored(0, 20).op(end, yes, 30, 35).
 			op(issue, yes, 40, 45).answering(history.Answer{Created: true, Accessor: "b"}).op(use, yes, 50, 55).keeps(),
 	})
@@ -168,13 +168,14 @@ func TestAdoptions(t *testing.T) {
 		"needs the old server again":      token().inOutage().op(use, no, 20, 25).breaks("adoption"),
 		"adopted after its revocation":    unused().op(end, yes, 0, 5).op(use, yes, 10, 15).breaks("adoption"),
 		"adopted again after a restore":   revoked().restored(0, 30).op(use, yes, 40, 45).breaks("adoption"),
-		"brought back by a restore":       token().restored(16, 30).op(end, yes, 22, 25).op(use, yes, 40, 45).keeps(),
+		"brought back by a restore":       token().restored(16, 30).op(end, yes, 22, 25).op(use, yes, 40, 45).breaks("adoption"),
 		"a replaced password works":       password().op(end, yes, 20, 25).op(use, yes, 30, 35).breaks("adoption"),
-		"a restore returns the password":  password().op(end, yes, 20, 25).restored(0, 30).op(use, yes, 40, 45).keeps(),
+		"a restore returns the password":  password().restored(16, 30).op(end, yes, 22, 25).op(use, yes, 40, 45).breaks("adoption"),
 		"a use too many":                  secretID().op(use, yes, 20, 25).op(use, yes, 20, 26).breaks("adoption"),
 		"a use is lost":                   secretID().op(use, no, 20, 25).breaks("adoption"),
 		"an unknown login takes the last": secretID().op(use, maybe, 20, 25).op(use, no, 30, 35).keeps(),
-		"a restore returns the uses":      secretID().op(use, yes, 20, 25).restored(0, 30).op(use, yes, 40, 45).keeps(),
+		"a restore returns the uses":      secretID().restored(16, 30).op(use, yes, 22, 25).op(use, yes, 40, 45).breaks("adoption"),
+		"a restore undoes the adoption":   secretID().op(use, yes, 20, 25).restored(0, 30).op(use, yes, 40, 45).keeps(),
 	})
 }
 

@@ -40,7 +40,7 @@ const (
 	caseRestore            Case = "restore: backups restored"
 	caseRestoreInFault     Case = "restore:   of them, during a fault"
 	caseGone               Case = "restore: requests about a token that was created after the backup"
-	caseReturned           Case = "restore: requests about a token that was revoked after the backup"
+	caseEndedSince         Case = "restore: requests about a token that has ended between the backup and its restore"
 	caseStillDead          Case = "restore: requests about a token that was dead before the backup"
 	caseLockSurvived       Case = "restore: requests under a lock that was created after the backup"
 	caseLockReturned       Case = "restore: requests under a lock that only the backup had"
@@ -111,7 +111,7 @@ var cases = []Case{
 	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
 	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
 	caseBudgetLeft, caseBudgetEmpty, caseBudgetRace, caseCustomerBudget,
-	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,
+	caseRestore, caseRestoreInFault, caseGone, caseEndedSince, caseStillDead, caseLockSurvived, caseLockReturned,
 	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
 	caseSerial, caseSerialOfIssuer, caseSerialAfterRestore,
 	caseLeasedUser, caseListedUser, caseUserInRestore, caseRevokedUser,

@@ -16,7 +16,7 @@ func TestNamespaces(t *testing.T) {
 		"works at the neighbor":           made().op(misuse, yes, 20, 25).breaks("P25"),
 		"refused after the unlock":        made().op(use, no, 20, 25).breaks("P25"),
 		"outlives the deletion":           deleted().op(use, yes, 40, 45).breaks("P25"),
-		"returns with an earlier backup":  deleted().restored(20, 40).op(use, yes, 50, 55).keeps(),
+		"returns with an earlier backup":  deleted().restored(20, 40).op(use, yes, 50, 55).breaks("P25"),
 		"returns with a later backup":     deleted().restored(40, 50).op(use, yes, 60, 65).breaks("P25"),
 		"works under the lock":            locked().op(use, yes, 40, 45).breaks("P25"),
 		"an earlier backup opens it":      locked().restored(20, 40).op(use, yes, 50, 55).breaks("P25"),

@@ -45,7 +45,7 @@ func (x *index) outsideUserViolations() (found []Violation) {
 func (it *item) judgeUsers(users []history.OutsideUser) (found []Violation) {
 	end := it.find(func(o *history.Operation) bool { return o.Kind == history.EndItem && o.Outcome == history.Applied })
 	audit := &history.Operation{Invoke: it.run.h.Audit.At, Return: it.run.h.Audit.At}
-	revoked := end != nil && it.counts(end, audit) // a restore may bring the token back with its leases
+	revoked := end != nil && it.counts(end, audit)
 	for _, o := range it.ops {
 		if o.Answer.User == "" {
 			continue

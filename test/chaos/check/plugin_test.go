@@ -56,8 +56,8 @@ func TestOutsideUsers(t *testing.T) {
 		"listed after the revocation":       lost().op(end, yes, 20, 25).finding(listed).keeps(),
 		"answered, but only listed":         answered().op(end, yes, 20, 25).finding(listed).breaks("leftover"),
 		"an unknown revocation":             answered().op(end, maybe, 20, 25).finding(leased).keeps(),
-		"back with its token and its lease": answered().op(end, yes, 30, 35).restored(20, 40).finding(leased).keeps(),
-		"its token is back, its lease not":  answered().op(end, yes, 30, 35).restored(20, 40).finding(bare).breaks("intent"),
+		"back with its token and its lease": answered().op(end, yes, 30, 35).restored(20, 40).finding(leased).breaks("leftover"),
+		"left after a restore":              answered().op(end, yes, 30, 35).restored(20, 40).finding(bare).breaks("leftover"),
 		"revoked before the backup":         answered().op(end, yes, 20, 25).restored(30, 40).finding(leased).breaks("leftover"),
 	})
 }

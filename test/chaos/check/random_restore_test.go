@@ -80,6 +80,8 @@ func (c *restoringCluster) step(n int) {
 func (c *restoringCluster) restore(o *history.Operation) {
 	o.Kind, o.Request.ID = history.Restore, c.saveID
 	maps.Copy(c.backup.locks, c.state.locks)
+	copy(c.backup.tokens, c.state.tokens)
+	maps.DeleteFunc(c.backup.paid, func(_ uint64, lastUse bool) bool { return lastUse })
 	for _, later := range c.state.tokens[len(c.backup.tokens):] {
 		c.backup.tokens = append(c.backup.tokens, simulatedToken{parent: later.parent, limit: later.limit, dead: true})
 	}

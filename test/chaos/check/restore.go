@@ -10,7 +10,8 @@ import (
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
-// restore is a backup with the attempts to restore it. It undoes the operations between the two:
+// restore is a backup with the attempts to restore it. It undoes the operations between the two,
+// except those on the tokens of the backup:
 //
 //	       save                     from      to
 //	──────[════]───────────────────[══════════]──────►
@@ -75,11 +76,9 @@ func (x *index) lastRestoreBefore(at time.Duration) *restore {
 // branch is a history without restores: the operations that lead to one state of the cluster.
 type branch struct {
 	history.History
-	// undone has the tokens whose creation was undone, and returned those whose revocation was,
-	// each with the restore.
-	undone, returned map[history.Token]*history.Operation
-	// renewed has the latest deadlines from between a backup and its restore. They hold for the tokens that lived on.
-	renewed map[history.Token]time.Duration
+	run *index
+	// undone has the tokens whose creation was undone, each with the restore.
+	undone map[history.Token]*history.Operation
 }
 
 // branches yields the branch that each restore ends, and then the one that the audit sees. A branch
@@ -120,10 +119,7 @@ func (x *index) treesInUse(from, to time.Duration) []bool {
 // branch returns the operations that began before end, as the restores leave them. If tokens is not
 // nil, it selects the operations by their token.
 func (x *index) branch(restores []*restore, end time.Duration, tokens []bool) *branch {
-	b := &branch{
-		History: history.History{Header: x.h.Header}, undone: map[history.Token]*history.Operation{},
-		returned: map[history.Token]*history.Operation{}, renewed: map[history.Token]time.Duration{},
-	}
+	b := &branch{History: history.History{Header: x.h.Header}, run: x, undone: map[history.Token]*history.Operation{}}
 	for i := range x.h.Operations {
 		if o := &x.h.Operations[i]; o.Invoke < end && (tokens == nil || tokens[o.Token]) {
 			b.add(*o, restores, end)
@@ -138,17 +134,21 @@ func (b *branch) add(o history.Operation, restores []*restore, end time.Duration
 	if o.Kind == history.StaleUse {
 		seenFrom -= b.Header.StaleAge
 	}
+	var r *restore // the next one, unless its backup is younger than o
 	next := sort.Search(len(restores), func(i int) bool { return restores[i].to >= seenFrom })
+	if next < len(restores) && o.Return >= restores[next].save.Invoke {
+		r = restores[next]
+	}
 	switch {
 	case o.Failed():
 		// An operation without an answer may take effect after the restore.
-	case next < len(restores) && restores[next].undoes(&o):
-		b.noteUndone(&o, restores[next].last)
-		if o.Kind == history.Renew && o.Outcome == history.Applied {
-			b.renewed[o.Token] = max(b.renewed[o.Token], o.Return+o.Request.TTL)
+	case o.Return < end && (r == nil || b.outlasts(&o, r)):
+	case r != nil && b.leavesNoTrace(&o, r):
+		if o.Kind == history.Create && o.Outcome == history.Applied {
+			b.undone[o.Token] = r.last
 		}
 		o.Outcome = history.Not
-	case o.Return >= end || next < len(restores) && o.Return >= restores[next].save.Invoke:
+	default:
 		o.Outcome = outcomeIfMaybeUndone(&o)
 	}
 	if o.Outcome != history.Not || o.Kind == history.Create {
@@ -162,14 +162,33 @@ func (r *restore) undoes(o *history.Operation) bool {
 	return o.Invoke > r.save.Return && o.Return < r.from && o.Request.Sent <= 1
 }
 
-func (b *branch) noteUndone(o, restore *history.Operation) {
-	switch {
-	case o.Outcome != history.Applied:
-	case o.Kind == history.Create:
-		b.undone[o.Token] = restore
-	case o.Kind == history.Revoke:
-		b.returned[o.Token] = restore
+// outlasts reports whether o concerns only tokens that the backup certainly has. The restore keeps their
+// revocations, uses and renewals.
+func (b *branch) outlasts(o *history.Operation, r *restore) bool {
+	isSaved := func(t history.Token) bool {
+		create := b.run.creations[t]
+		return t == 0 || (create != nil && create.Outcome == history.Applied && create.Return < r.save.Invoke)
 	}
+	switch o.Kind {
+	case history.Use, history.StaleUse, history.Authorize, history.Lookup, history.Renew, history.Revoke,
+		history.RevokePrefix:
+		return isSaved(o.Token) && isSaved(o.By)
+	case history.Create:
+		return o.Outcome == history.Refused && isSaved(o.By) // it may have cost a use
+	}
+	return false
+}
+
+// leavesNoTrace reports whether the restore certainly undoes o, because it undoes the creation of its token.
+func (b *branch) leavesNoTrace(o *history.Operation, r *restore) bool {
+	if !r.undoes(o) {
+		return false
+	}
+	if o.Kind == history.Create || o.Kind == history.Replay {
+		return true
+	}
+	create := b.run.creations[o.Token]
+	return create != nil && !create.Failed() && r.undoes(create) && (o.By == 0 || o.By == o.Token)
 }
 
 // outcomeIfMaybeUndone returns the outcome of an answered operation that a restore may have undone.
@@ -202,19 +221,9 @@ func (w *World) countRestoreCases() {
 				judged.add(caseGone, o.Number)
 			case t.created() && t.dead.at < r.save.Invoke:
 				judged.add(caseStillDead, o.Number)
-			case o.Return < t.mayDie && w.hasReturned(id, r):
-				judged.add(caseReturned, o.Number)
+			case t.created() && t.dead.at < r.from:
+				judged.add(caseEndedSince, o.Number)
 			}
 		}
 	}
-}
-
-// hasReturned reports whether a restore has undone the revocation of a token or an ancestor.
-func (w *World) hasReturned(id history.Token, r *restore) bool {
-	for ; id != 0; id = w.run.parents[id] {
-		if w.h.returned[id] == r.last {
-			return true
-		}
-	}
-	return false
 }

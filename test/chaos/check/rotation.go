@@ -9,7 +9,8 @@ import (
 
 // rotationViolations reports a working key that was refused, an ended key that was accepted, and a
 // rotation that failed when it was repeated. One client makes all requests about a token in sequence,
-// so the kind of an operation tells what must happen, until a restore may have undone an earlier one.
+// so the kind of an operation tells what must happen, until a restore may have removed the token.
+// No restore brings an ended key back.
 func (x *index) rotationViolations() (found []Violation) {
 	until, unanswered := map[uint64]time.Duration{}, map[uint64]bool{}
 	for i := range x.h.Operations {
@@ -23,7 +24,7 @@ func (x *index) rotationViolations() (found []Violation) {
 		}
 		repeat := unanswered[id]
 		unanswered[id] = o.Kind == history.RotateKey && (o.Outcome == history.Unknown || repeat && o.Failed())
-		if o.Kind == history.ManageKey || o.Failed() || o.Return >= until[id] {
+		if o.Kind == history.ManageKey || o.Failed() || (o.Return >= until[id] && o.Kind != history.EndedKeyUse) {
 			continue
 		}
 		switch {

@@ -22,6 +22,7 @@ func TestRotations(t *testing.T) {
 		"an ended key is accepted":       {rotated(yes).key(endedUse, yes, 6, 7), "rotation", caseEndedKey},
 		"a repeat gets the new key":      {rotated(maybe).key(rotate, yes, 6, 7), "", caseRepeatedRotation},
 		"a repeat is refused":            {rotated(maybe).key(rotate, no, 6, 7), "rotation", caseRepeatedRotation},
-		"a restore revives the previous": {newHistory().save(0, 1).key(rotate, yes, 2, 3).restore(yes, 4, 5).key(endedUse, yes, 6, 7), "", ""},
+		"a restore revives the previous": {newHistory().save(0, 1).key(rotate, yes, 2, 3).restore(yes, 4, 5).key(endedUse, yes, 6, 7), "rotation", caseEndedKey},
+		"a restore removes the token":    {newHistory().save(0, 1).key(rotate, yes, 2, 3).restore(yes, 4, 5).key(use, no, 6, 7), "", ""},
 	})
 }

@@ -29,6 +29,6 @@ func TestAccessTokens(t *testing.T) {
 		"end with their login":  tokens().op(use, yes, 20, 25).op(end, yes, 30, 35).op(use, no, 40, 45).keeps(),
 		"outlive their login":   tokens().op(end, yes, 30, 35).op(use, yes, 40, 45).breaks("consent"),
 		"open another entrance": tokens().op(misuse, yes, 20, 25).breaks("consent"),
-		"return with a backup":  tokens().op(end, yes, 22, 25).restored(20, 40).op(use, yes, 50, 55).keeps(),
+		"return with a backup":  tokens().op(end, yes, 22, 25).restored(20, 40).op(use, yes, 50, 55).breaks("consent"),
 	})
 }

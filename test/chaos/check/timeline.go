@@ -248,7 +248,7 @@ func (w *World) expiry(t *token) {
 		}
 		return o.Return
 	}
-	t.mayExpire, t.expires = w.run.earliestDeadline(t.create.Invoke, ttl), max(end(t.create)+ttl, w.h.renewed[t.create.Token])
+	t.mayExpire, t.expires = w.run.earliestDeadline(t.create.Invoke, ttl), end(t.create)+ttl
 	for _, o := range t.ops {
 		if o.Kind != history.Renew || o.Outcome == history.Not || o.Outcome == history.Refused {
 			continue

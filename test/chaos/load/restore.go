@@ -98,7 +98,7 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 	for _, s := range slices.Concat(c.sample(old), c.sample(recent)) {
 		c.lookup(s, c.anyNode())
 	}
-	// Most of the trees that came back are revoked again, so that the state stays small. The audit
+	// Most of the trees of the backup are revoked, so that the state stays small. The audit
 	// finds the others.
 	for _, s := range append(old, lockedBefore, lockedAfter) {
 		if s.parent == nil && c.rand.IntN(8) != 0 {
