@@ -182,6 +182,10 @@ func (svc *Service) foreignState(r *replay) (*fsm.Machine, foreignRewind, error)
 		f.aged = r.history.Calendar().Resume(r.history.Now(0), reading).Sub(past.Calendar().Resume(at, reading))
 	}
 	m, report, err := svc.mergeReplay(r, 0) // complete needs only the numbers of the tokens
+	if err == nil {
+		// All moments of an archive now have the version of its end, so this cluster cannot tell whether it continues one.
+		m.ReviveCredentials()
+	}
 	f.RestoreReport = &report
 	return m, f, err
 }

@@ -111,11 +111,16 @@ func (a *API) restoreUpload(rq *request.Context, o fsm.RestoreOptions, preview b
 func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehearsal bool) map[string]any {
 	// Mark the request as charged: the caller's token may not exist in the restored state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
-	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
-		"used up or never created in this cluster and WORK AGAIN; "+
-		"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+
-		"Check the clock of every node: tokens that have expired since stay invalid.",
-		rq.Clock().Time(c.At).Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
+	if c.KeepsEnded && c.Returned == 0 {
+		rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, and %d tokens created since the %s are gone.",
+			rq.Clock().Time(c.At).Format(time.RFC3339), c.Tokens, c.Lost, source)
+	} else {
+		rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
+			"used up or never created in this cluster and WORK AGAIN; "+
+			"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+
+			"Check the clock of every node: tokens that have expired since stay invalid.",
+			rq.Clock().Time(c.At).Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
+	}
 	warnOfAging(rq, c, source)
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
@@ -213,7 +218,7 @@ var effectWarnings = []struct {
 	{fsm.RestoreKeeps, "the restore keeps these as they are now", ""},
 	{fsm.RestoreOmits, "the restore does not bring these back", ""},
 	{fsm.RestoreEnded, "these credentials have ended since the snapshot, and only -revive-credentials " +
-		"(revive_credentials=true) brings them back", ""},
+		"(revive_credentials=true) brings them back", "these credentials have ended in this cluster, and stay ended"},
 }
 
 func warnOfAging(rq *request.Context, c *fsm.RestoreReport, source string) {

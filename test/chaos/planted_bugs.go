@@ -207,7 +207,7 @@ var bugs = []bug{
 		{"fsm/internal/core/token_lock.go", "ts.keepLocks(&mg.Present.Tokens, &mg.Kept)", "if !PLANTED { ts.keepLocks(&mg.Present.Tokens, &mg.Kept) }"},
 	}},
 	{"restore-revives-tokens", "a restore revives the tokens that have ended since its backup", []string{"P1", "P3"}, []edit{
-		{"fsm/internal/restore/merge.go", "if !way.Revive &&", "if !PLANTED && !way.Revive &&"},
+		{"fsm/internal/restore/merge.go", "= !way.Revive &&", "= !PLANTED && !way.Revive &&"},
 	}},
 	{"restore-keeps-tokens", "a restore reports success and leaves the tokens as they are", []string{"restore"}, []edit{
 		{"cluster/backup/restore.go", "\tc, image, err := svc.mergeRestored(m, how)\n", `	c, image, err := svc.mergeRestored(m, how)

@@ -70,7 +70,7 @@ var plantedBugs = []plantedBug{
 		{"httpapi/internal/enginecall/client_certificate.go", "(c fsm.Certificate) bool { return c.RevokedAt != 0", "(c fsm.Certificate) bool { return c.RevokedAt != 0 && !PLANTED"},
 	}},
 	{"restore-revives-credentials", "a restore revives the credentials that have ended since its backup", "restores the backup", []edit{
-		{"fsm/internal/restore/merge.go", "if !way.Revive &&", "if !PLANTED && !way.Revive &&"},
+		{"fsm/internal/restore/merge.go", "= !way.Revive &&", "= !PLANTED && !way.Revive &&"},
 	}},
 	{"restore-undoes-offboarding", "a restore revives offboarded tokens, and entities that were disabled and deleted", "restores the backup", []edit{
 		{"fsm/internal/core/entities_and_groups.go", "if a.Meta.Supports(CreatorVersion) {", "if !PLANTED && a.Meta.Supports(CreatorVersion) {"},

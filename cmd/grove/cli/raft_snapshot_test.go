@@ -65,7 +65,7 @@ func TestSnapshotCommands(t *testing.T) {
 		t.Errorf("after the restore: %v, before %v", after, before)
 	}
 	checkData(to)
-	if r := mustRestore(t, to.addrs[0], from.root, from.root, again); !strings.Contains(r.errOut, "WORK AGAIN") {
+	if r := mustRestore(t, to.addrs[0], from.root, from.root, again); !strings.Contains(r.errOut, "are gone") {
 		t.Errorf("a restore with a table says nothing of its consequences: %+v", r)
 	}
 	checkCorruptFiles(t, to.addrs, from.root, file)

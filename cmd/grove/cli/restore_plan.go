@@ -195,9 +195,10 @@ func (p *restorePlan) sections(now time.Time) []planSection {
 	for _, t := range p.Tokens {
 		back = append(back, t.Accessor+"  "+t.Name)
 	}
-	ended := planSection{title: "Credentials that stay ended without -revive-credentials"}
-	if p.Ended > 0 {
-		ended.figures, ended.rows = []string{keyLine("credentials_ended", p.Ended)}, effectRows(p.Changes, fsm.RestoreEnded)
+	ended := planSection{title: "Credentials that stay ended", rows: effectRows(p.Changes, fsm.RestoreEnded)}
+	if p.Ended > 0 { // only the restore of a snapshot has the figure and the flag
+		ended.title += " without -revive-credentials"
+		ended.figures = []string{keyLine("credentials_ended", p.Ended)}
 	}
 	age := max(0, now.Sub(p.Time)).Round(time.Second)
 	return []planSection{

@@ -107,7 +107,7 @@ func (a *IdentityArea) Merge(mg *RestoreMerge) {
 	if !mg.Snapshot.Supports(IdentityVersion) {
 		mg.Restored.adoptEarlierTokens()
 	}
-	if !mg.SameCluster {
+	if !mg.SameCluster && !mg.KeepsEnded {
 		return
 	}
 	present := mg.Present.Entities.Store

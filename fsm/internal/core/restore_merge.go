@@ -11,11 +11,12 @@ import (
 // Way describes how an earlier state replaces the present one. The zero Way is the restore of a
 // snapshot, or a point-in-time restore.
 type Way struct {
-	Preview   bool // only a preview: areas skip the work that does not affect access
-	Revive    bool // the credentials of a snapshot work again, even if the present state knows that they have ended
-	Promotion bool // a standby takes over the state of its primary
-	Complete  bool // the state that the standby takes over has all log entries of the primary
-	Unfenced  bool // the promotion has not stopped the primary
+	Preview    bool // only a preview: areas skip the work that does not affect access
+	Revive     bool // the credentials of a snapshot work again, even if the present state knows that they have ended
+	KeepsEnded bool // the present state descends from the snapshot, whose credentials stay ended; restore.Merge sets it
+	Promotion  bool // a standby takes over the state of its primary
+	Complete   bool // the state that the standby takes over has all log entries of the primary
+	Unfenced   bool // the promotion has not stopped the primary
 	// RealNow is the real time of a promotion that continues the primary's cluster time, and otherwise 0. Such
 	// a promotion may set the standby's cluster time back. Since TimeEpochVersion.
 	RealNow token.Instant

@@ -36,7 +36,6 @@ func mergeKeepingEnds(m, now *core.Machine, way core.Way) RestoreReport {
 	report := mergeAreas(m, now, way, append(keepPasswords(m, now, false), ended...))
 	rw.call(m.Hooks.MomentMerged)
 	report.Effects.Changes = append(report.Effects.Changes, rw.Changes...)
-	report.KeepsEnded = true
 	return report
 }
 

@@ -14,7 +14,8 @@ func Merge(m, now *core.Machine, way core.Way) RestoreReport {
 		return mergeAreas(m, now, way, nil)
 	}
 	keepRenewals(m, now, m.Meta.At)
-	if !way.Revive && now.Meta.Supports(core.EndedCredentialsVersion) && now.DescendsFrom(m) {
+	way.KeepsEnded = !way.Revive && now.Meta.Supports(core.EndedCredentialsVersion) && now.DescendsFrom(m)
+	if way.KeepsEnded {
 		return mergeKeepingEnds(m, now, way)
 	}
 	return mergeAreas(m, now, way, keepPasswords(m, now, false))
@@ -54,7 +55,7 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 	return RestoreReport{
 		Cluster: mg.Snapshot.Cluster.ClusterID, Index: mg.Snapshot.Index, At: mg.Snapshot.At,
 		StoreEpoch: m.Restores.Last.StoreEpoch, Effects: &RestoreEffects{Changes: mg.Kept},
-		Aged: aged, Copy: m.Restores.Last.Copy,
+		Aged: aged, KeepsEnded: way.KeepsEnded, Copy: m.Restores.Last.Copy,
 	}
 }
 
