@@ -27,13 +27,13 @@ func (l *Lease) holdIfInherited(at token.Instant) {
 // inheritedKey returns the row's key in the index of the inherited rows.
 func (l *Lease) inheritedKey() string { return string(l.Owner[:]) + uintKey(l.Seq) }
 
-// InheritAll marks every row as Inherited, but for those of certificates, which have no resource.
-func (t *Table) InheritAll(at token.Instant) {
+// Inherit marks the rows that were issued until at as Inherited, but for those of certificates, which have no resource.
+func (t *Table) Inherit(at token.Instant) {
 	t.Walk("", "", func(l *Lease) bool {
-		if l.Certificate != nil {
+		if l.Certificate != nil || l.Issued > at {
 			return true
 		}
-		if l = t.setInherited(l, true); l.State == Revoking {
+		if l = t.setInherited(l, true); l.State == Revoking && !l.Revocation.Parked {
 			after := *l
 			after.holdIfInherited(at)
 			t.requeue(l, &after)

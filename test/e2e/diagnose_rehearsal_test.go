@@ -2,13 +2,12 @@ package e2e
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/test/plugintest"
 )
 
-// Both kinds of restores begin a rehearsal, which runs no plugin. An ordinary restore warns first, and ends it.
+// Both kinds of restores begin a rehearsal, which runs no plugin. A takeover ends it.
 func TestDiagnoseFindsARehearsal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -26,10 +25,7 @@ func TestDiagnoseFindsARehearsal(t *testing.T) {
 	f := o.awaitFinding("is a rehearsal")
 	o.shell.RunChecked("grove read p/fault fault=crash # refused: runs no plugin\n")
 
-	out := o.shell.RunScript(strings.Replace(f.Commands[0], "FILE", "backup.snap 2>&1\n", 1))
-	if !strings.HasPrefix(out, "WARNING: after this restore") {
-		t.Errorf("got the output\n%s\nwant a warning first", out)
-	}
+	o.run(f.Commands[0])
 	o.awaitEnd("is a rehearsal")
 	o.shell.RunChecked("grove read p/fault fault=crash # refused: the outcome of the request is unknown\n")
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// A rehearsal leaves the users, passwords and webhooks of its snapshot alone, until an ordinary restore ends it.
+// A rehearsal leaves the users, passwords and webhooks of its snapshot alone, until a restore takes over.
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
 	production, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
@@ -35,7 +35,7 @@ func TestRehearsal(t *testing.T) {
 	production.Leader().Kill()
 	restore := func(rehearsal bool) {
 		t.Helper()
-		options := fsm.RestoreOptions{Force: true, Rehearsal: rehearsal}
+		options := fsm.RestoreOptions{Force: true, Rehearsal: rehearsal, TakeOver: !rehearsal}
 		if _, err := w.Followers()[0].RestoreSnapshotWith(t.Context(), bytes.NewReader(file.Bytes()), options); err != nil {
 			t.Fatal(err)
 		}

@@ -60,12 +60,11 @@ func Inherits(m, now *Machine, way Way) bool {
 	case way.Promotion:
 		return way.Unfenced
 	}
-	// A rehearsal of an earlier cluster version has neither Copy nor marked leases.
-	_, foreign := now.Restored()
-	earlierRehearsal := now.Restores.Last.Rehearsal && foreign && !now.Restores.Last.Copy
-	// A takeover since the snapshot was that of another original if the salt has changed.
-	formerCopy := m.Restores.Last.Copy && m.Meta.Cluster.Salt != now.Meta.Cluster.Salt
-	return m.Meta.Cluster.ClusterID != now.Meta.Cluster.ClusterID || earlierRehearsal || formerCopy
+	was, is := m.Restores.Last.Copy, now.Restores.Last.Copy
+	lacksMarks := is && !was
+	// If the salt has changed, a takeover since the snapshot was that of another original.
+	neverTookOver := was && m.Meta.Cluster.Salt != now.Meta.Cluster.Salt
+	return m.Meta.Cluster.ClusterID != now.Meta.Cluster.ClusterID || lacksMarks || neverTookOver
 }
 
 // Restored returns the time of the last restore, 0 if there was none, and whether the snapshot came

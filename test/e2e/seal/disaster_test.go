@@ -141,12 +141,12 @@ func TestClusterWithoutUnsealKeysIsWarned(t *testing.T) {
 	fresh := start(t, 1)
 	nd = fresh.Nodes[0]
 	fresh.WantOutput(nd, 0, "seal_key_file", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
-	fresh.WantOutput(nd, 0, "LEASES END HERE TOO", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
+	fresh.WantOutput(nd, 0, "THIS IS A COPY", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
 
 	// A rekey after the restore opens none of the restored secrets, so the warning stays.
 	const foreign = "restored secrets need the seal key"
 	out, _ := fresh.Operate(nd, "operator", "raft", "snapshot", "restore", "-force", file)
-	if !strings.Contains(out, "SEALED DATA CANNOT BE READ") || !strings.Contains(out, "LEASES END HERE TOO") {
+	if !strings.Contains(out, "SEALED DATA CANNOT BE READ") || !strings.Contains(out, "THIS IS A COPY") {
 		t.Errorf("got %q, want warnings of the sealed data and of the leases", out)
 	}
 	fresh.Root, file = c.Root, filepath.Join(t.TempDir(), "later.snap")

@@ -54,6 +54,7 @@ var Feature = core.Feature{
 			Of(m).revokeBelow(path, forced)
 			CertificatesOf(m).revokeBelow(path)
 		})
+		h.VersionRaised = append(h.VersionRaised, upgradeRehearsal)
 		h.RevokingToken = append(h.RevokingToken, releaseTree)
 		h.RevokingTokens = append(h.RevokingTokens, releaseRevoked)
 		h.MountLeft = append(h.MountLeft, leaveMount)

@@ -41,7 +41,16 @@ func (*TakeOver) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 // InheritAll marks all leases of a restored state as those of another cluster.
 func (ls *Leases) InheritAll() {
 	if ls.meta.Supports(core.TakeoverVersion) {
-		ls.Table.InheritAll(ls.meta.At)
+		ls.Table.Inherit(ls.meta.At)
+	}
+}
+
+// upgradeRehearsal gives a rehearsal of an earlier cluster version the marks that a new one has.
+func upgradeRehearsal(m *core.Machine, from uint32) {
+	last := &m.Restores.Last
+	if from < core.TakeoverVersion && m.Meta.Supports(core.TakeoverVersion) && last.Rehearsal {
+		_, last.Copy = m.Restored()
+		Of(m).Table.Inherit(last.Restored)
 	}
 }
 

@@ -1,0 +1,232 @@
+package leases_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// original is a cluster in which the child of a token holds a lease with a TTL of one hour and a maximum of two.
+type original struct {
+	*fsmtest.Fixture
+	db            mount.Mount
+	parent, child token.Hash
+	lease         string
+	maximum       token.Instant
+}
+
+func newOriginal(t *testing.T, tokenTTL time.Duration) *original {
+	b := &original{Fixture: fsmtest.NewCurrentFixture(t)}
+	b.db = b.EnableLeaseMount("db/")
+	b.parent = b.CreateToken(b.Root, func(r *token.Record) {
+		r.TTL, r.Path, r.Meta = tokenTTL, "auth/ci/login", map[string]string{"team": "shop"}
+	})
+	b.child = b.CreateToken(b.parent, func(r *token.Record) { r.TTL = tokenTTL })
+	b.lease = b.IssueLease(b.db, b.child, "creds/1", "user")
+	l, _ := leases.Of(b.M).Table.Row(b.lease)
+	b.maximum = l.Issued.Add(2 * time.Hour)
+	return b
+}
+
+// becomeCopy restores the present state in a cluster with another ID.
+func (b *original) becomeCopy() {
+	b.Helper()
+	snapshot := b.Clone()
+	b.M.Meta.Cluster.ClusterID = "staging"
+	if report := b.Restore(snapshot, 10); !report.Copy {
+		b.Fatal("the report does not name a copy")
+	}
+}
+
+func (b *original) pass(d time.Duration) {
+	b.At = b.At.Add(d)
+	b.MustApply(&core.Tick{})
+	b.MustApply(&core.Tick{})
+}
+
+// wantHeld checks that the lease has ended, and that its revocation waits for its maximum TTL.
+func (b *original) wantHeld() {
+	b.Helper()
+	b.SnapshotAndRestore()
+	b.WantLeasesAlive(false, b.lease)
+	r, ok := leases.Of(b.M).Revocation(b.lease)
+	if !ok || !r.IsHeld() || r.Revocation.Next != b.maximum {
+		b.Errorf("got the revocation %+v, want one that is held until %d", r.Revocation, b.maximum)
+	}
+}
+
+func TestCopyHoldsLeasesThatNobodyHasRevoked(t *testing.T) {
+	for name, c := range map[string]struct {
+		tokenTTL time.Duration
+		end      func(*original)
+	}{
+		"the lease expires":     {3 * time.Hour, func(b *original) { b.pass(61 * time.Minute) }},
+		"its token expires":     {time.Minute, func(b *original) { b.pass(2 * time.Minute) }},
+		"its mount is disabled": {time.Hour, func(b *original) { b.MustApply(&core.DisableMount{Path: "db/"}) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newOriginal(t, c.tokenTTL)
+			b.becomeCopy()
+			c.end(b)
+			b.pass(time.Second)
+			b.wantHeld()
+			b.WantDue()
+			b.MustApply(&leases.TakeOver{})
+			b.WantDue(b.lease)
+			b.Check()
+		})
+	}
+}
+
+func TestCopyRevokesOnRequest(t *testing.T) {
+	for name, request := range map[string]func(*original) core.Command{
+		"lease":           func(b *original) core.Command { return &leases.RevokeLease{ID: b.lease} },
+		"prefix of lease": func(b *original) core.Command { return &core.RevokePrefix{Prefix: "db/creds"} },
+		"force":           func(b *original) core.Command { return &core.RevokeForce{Prefix: "db"} },
+		"parent":          func(b *original) core.Command { return &core.RevokeToken{Target: core.Target{Token: b.parent}} },
+		"orphaning":       func(b *original) core.Command { return &core.RevokeOrphan{Target: core.Target{Token: b.child}} },
+		"prefix of token": func(b *original) core.Command { return &core.RevokePrefix{Prefix: "auth/ci"} },
+		"filter":          func(b *original) core.Command { return b.RevokeByFilter(`meta.team == "shop"`) },
+	} {
+		for state, age := range map[string]time.Duration{"live": time.Minute, "expired": 61 * time.Minute} {
+			t.Run(name+"/"+state, func(t *testing.T) {
+				b := newOriginal(t, 3*time.Hour)
+				bystander := b.IssueLease(b.EnableLeaseMount("hook/"), b.Root, "leases/1", "")
+				b.becomeCopy()
+				b.pass(age)
+				b.MustApply(request(b))
+				b.pass(time.Second)
+				b.WantDue(b.lease)
+				if l, _ := leases.Of(b.M).Table.Row(bystander); !l.Inherited {
+					t.Error("the request has released another lease")
+				}
+				b.Check()
+			})
+		}
+	}
+}
+
+func TestCopyRevokesItsOwnLeasesOnTime(t *testing.T) {
+	b := newOriginal(t, 3*time.Hour)
+	b.becomeCopy()
+	own := b.IssueLease(b.db, b.Root, "creds/2", "user") // the held one of that resource does not delay it
+	b.pass(61 * time.Minute)
+	b.wantHeld()
+	b.WantDue(own)
+}
+
+func TestCopyRevokesAtOnceAfterTheMaximumTTL(t *testing.T) {
+	b := newOriginal(t, 3*time.Hour)
+	b.becomeCopy()
+	b.pass(121 * time.Minute)
+	b.WantDue(b.lease)
+}
+
+func TestGoingBackIsNoTakeover(t *testing.T) {
+	for name, mark := range map[string]func(*original) func(){
+		"snapshot": func(b *original) func() { past := b.Clone(); return func() { b.Restore(past, 10) } },
+		"moment":   func(b *original) func() { rw := b.MarkMoment(restore.RewindConfig{}); return func() { b.Rewind(rw) } },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newOriginal(t, 3*time.Hour)
+			b.becomeCopy()
+			goBack := mark(b)
+			b.pass(61 * time.Minute)
+			goBack()
+			b.pass(time.Second)
+			b.wantHeld()
+
+			goBack = mark(b)
+			b.MustApply(&leases.TakeOver{})
+			goBack()
+			b.pass(time.Second)
+			b.WantDue(b.lease)
+		})
+	}
+}
+
+// The original still has a lease that only its older snapshot lacks. A newer one lacks it because it has ended.
+func TestCopyRestoresAnotherSnapshotOfItsOriginal(t *testing.T) {
+	b := newOriginal(t, 3*time.Hour)
+	older := b.Clone()
+	b.pass(time.Second)
+	b.lease = b.IssueLease(b.db, b.Root, "creds/2", "")
+	b.maximum = b.M.Meta.At.Add(2 * time.Hour)
+	between := b.Clone()
+	b.pass(time.Second)
+	b.MustApply(&leases.RevokeLease{ID: b.lease})
+	b.FinishRevocation(b.lease)
+	newer := b.Clone()
+	b.M.Meta.Cluster.ClusterID = "staging"
+	b.Restore(between, 10)
+
+	b.Restore(older, 10)
+	b.wantHeld()
+	b.Restore(newer, 10)
+	if _, ok := leases.Of(b.M).Table.Row(b.lease); ok {
+		t.Error("the copy still has the lease that its original has revoked")
+	}
+}
+
+func TestOnlyAPromotionThatFencesTakesOver(t *testing.T) {
+	for _, unfenced := range []bool{false, true} {
+		b := newOriginal(t, 3*time.Hour)
+		primary := b.Clone()
+		b.M.Meta.Cluster.ClusterID = "standby"
+		site.MergePromoted(primary, b.M, site.Succession{Unfenced: unfenced})
+		l, _ := leases.Of(primary).Table.Row(b.lease)
+		if last := primary.Restores.Last; last.Copy != unfenced || last.UntilFenced != unfenced || l.Inherited != unfenced {
+			t.Errorf("unfenced=%v: got %+v, and inherited=%v", unfenced, last, l.Inherited)
+		}
+	}
+}
+
+func TestTakeoverReleasesLeasesInSteps(t *testing.T) {
+	b := newOriginal(t, 3*time.Hour)
+	b.IssueLeases(b.db, b.Root, fsmtest.Numbered("creds/n", leases.LeaseStep)...)
+	b.becomeCopy()
+	b.MustApply(&leases.TakeOver{})
+	if !b.M.ReclaimPending() {
+		t.Error("one entry has released all leases, or nothing asks for another")
+	}
+	b.MustApply(&core.Tick{})
+	if leases.Of(b.M).Table.HasInherited() {
+		t.Error("inherited leases remain")
+	}
+}
+
+func TestNoCopyBelowItsClusterVersion(t *testing.T) {
+	b := fsmtest.NewFixture(t)
+	b.MustApply(&core.SetClusterVersion{Version: core.TakeoverVersion - 1})
+	snapshot := b.Clone()
+	b.M.Meta.Cluster.ClusterID = "staging"
+	if b.Restore(snapshot, 10).Copy {
+		t.Error("got a copy, which the nodes of the earlier release cannot store")
+	}
+	b.WantRefused(core.Invalid, "a takeover needs cluster version 11", &leases.TakeOver{})
+}
+
+func TestUpgradeMakesARehearsalACopy(t *testing.T) {
+	b := fsmtest.NewFixture(t)
+	b.MustApply(&core.SetClusterVersion{Version: core.TakeoverVersion - 1})
+	db := b.EnableLeaseMount("db/")
+	restored, snapshot := b.IssueLease(db, b.Root, "creds/1", ""), b.Clone()
+	b.M.Meta.Cluster.ClusterID = "staging"
+	b.Restore(snapshot, 10)
+	b.M.Restores.Last.Rehearsal = true
+	b.At = b.At.Add(time.Second)
+	own := b.IssueLease(db, b.Root, "creds/2", "")
+	b.UpgradeCluster()
+	for id, want := range map[string]bool{restored: true, own: false} {
+		if l, _ := leases.Of(b.M).Table.Row(id); l.Inherited != want || !b.M.Restores.Last.Copy {
+			t.Errorf("%s: got inherited=%v in %+v, want %v in a copy", id, l.Inherited, b.M.Restores.Last, want)
+		}
+	}
+}

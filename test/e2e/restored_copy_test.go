@@ -1,0 +1,53 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/test/plugintest"
+)
+
+// Each restore of another cluster makes a copy, which runs no secrets plugin and asks no old server until it takes over.
+func TestDiagnoseFindsARestoredCopy(t *testing.T) {
+	t.Parallel()
+	dir, archive, file := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "backup.snap")
+	b, old := plugintest.Install(t, dir), start(t, 1)
+	production := newOperator(start(t, 1, staticSeal, pluginDirectoryOption(dir)))
+	production.run(fmt.Sprintf("grove plugin register -sha256=%s secret %s; grove secrets enable -path=p %[2]s", b.SHA256, b.Command))
+	production.Write("sys/grove/migration/adoption", map[string]any{"address": old.Nodes[0].URL, "token": old.Root, "duration": "1h"})
+	production.run("grove operator archive enable " + archive)
+	production.AwaitShipped()
+	production.run("grove operator raft snapshot save " + file)
+
+	for name, restore := range map[string]string{
+		"snapshot": "grove operator raft snapshot restore -force " + file,
+		"archive":  "grove operator archive restore -end -force " + archive,
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOperator(start(t, 1, staticSeal, pluginDirectoryOption(dir)))
+			o.shell.RunChecked(restore + " -rehearsal -take-over # refused: a rehearsal cannot take over\n")
+			o.shell.RunChecked(restore + " -dry-run # prints: THIS IS A COPY\n")
+			o.shell.RunChecked(restore + " # prints: grove operator take-over\n")
+			o.Root = production.Root
+			o = newOperator(o.cluster)
+			o.Restart(o.Nodes[0])
+			f := o.awaitFinding("is a restored copy")
+			o.shell.RunChecked("grove status # prints: Restored Copy\n")
+			o.shell.RunChecked("grove read p/fault fault=crash # refused: grove operator take-over\n")
+			adoptable := old.Create(old.Nodes[0], old.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
+			o.Expect(503, o.Nodes[0], "GET", "auth/token/lookup-self", adoptable, nil)
+
+			o.run(f.Commands[0])
+			o.awaitEnd("is a restored copy")
+			o.shell.RunChecked("grove read p/fault fault=crash # refused: the outcome of the request is unknown\n")
+			o.AwaitStatus(200, o.Nodes[0], "GET", "auth/token/lookup-self", adoptable, nil)
+
+			o.shell.RunChecked(restore + " -take-over # prints: LEASES END HERE TOO\n")
+			if out := o.WantOutput(o.Nodes[0], 0, "", "status"); strings.Contains(out, "Restored Copy") {
+				t.Errorf("got the status\n%s\nwant no copy after -take-over", out)
+			}
+		})
+	}
+}
