@@ -195,7 +195,7 @@ func TestChangeOfAnIssuerNamesItsDependents(t *testing.T) {
 	wantText(t, s.Post(rootID, "top/root/rotate/internal", obj{"common_name": "next", "key_type": "ec"}), dependents, false)
 	wantText(t, s.Post(rootID, "top/root/replace", nil), dependents, true)
 	wantText(t, s.Delete(rootID, "top/root"), dependents, true)
-	wantText(t, s.Post(rootID, "ssh/config/ca", sshKey), dependents, true)
+	wantText(t, s.Post(rootID, "ssh/issuers/import/next", obj{"key_type": "ed25519", "set_default": true}), dependents, true)
 	s.Delete(rootID, "ssh/issuer/"+issuer).Want(204).Advises(dependents)
 	s.Delete(rootID, "sys/mounts/middle").Want(204).Advises(dependents)
 }

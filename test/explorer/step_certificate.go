@@ -52,6 +52,7 @@ func (f *fixture) setUpAuthorities(s *apitest.Server) {
 	write(s, "pki/config/issuers", object{"default_follows_latest_issuer": true})
 	write(s, "sys/mounts/ssh", object{"type": "ssh"})
 	write(s, "ssh/issuers/import", sshIssuerFields)
+	write(s, "ssh/config/issuers", object{"disable_replacement": false}) // each rotation is the same request
 	for _, role := range []string{"plain", "tied"} {
 		terms := object{"ttl": certificateTTL, "revoke_with_token": role == "tied"}
 		write(s, "pki/roles/"+role, apitest.Merged(terms, object{"allow_any_name": true, "key_type": "ed25519"}))

@@ -58,7 +58,7 @@ func (s *session) confirmAuthorityRequest(method, path string, body map[string]a
 	case strings.HasPrefix(route, "revoke"):
 		return s.confirmCARevocation(mount, text("serial_number"), text("certificate"))
 	case route == "root/replace", route == "config/issuers" && text("default") != "",
-		route == "config/ca" && body["pem_bundle"] == nil, setsDefault,
+		route == "config/ca" && s.allowsReplacement(mount), setsDefault,
 		issuer == "" && route != "config/issuers" && s.defaultFollowsLatest(mount): // the other routes add an issuer
 		return s.confirmIssuerChange(authorityChange{"Replace", mount, "default"})
 	}
@@ -71,6 +71,14 @@ func (s *session) defaultFollowsLatest(mount string) bool {
 		Follows bool `json:"default_follows_latest_issuer"`
 	}
 	return s.peek(mount+"/config/issuers", nil, &config) && config.Follows
+}
+
+// allowsReplacement reports whether a write of config/ca replaces the default issuer of an SSH mount.
+func (s *session) allowsReplacement(mount string) bool {
+	config := struct {
+		Disabled bool `json:"disable_replacement"`
+	}{Disabled: true}
+	return s.peek(mount+"/config/issuers", nil, &config) && !config.Disabled
 }
 
 // confirmIssuerChange asks unless the mount is known to have no such issuer.

@@ -48,6 +48,7 @@ func TestChangeOfAnAuthorityAsksOnATerminal(t *testing.T) {
 		{"grove certificate revoke pki " + leaf, ""},
 		{"grove certificate revoke -yes pki " + ca, ""},
 		{"grove write ssh/config/ca key_type=ed25519", ""},
+		{"grove write ssh/config/issuers disable_replacement=false", ""},
 		{"grove write ssh/config/ca key_type=ed25519", "y"},
 		{"grove write ssh/issuers/import key_type=ed25519 set_default=1", "n"},
 		{"vault write ssh/config/ca key_type=ed25519", ""},

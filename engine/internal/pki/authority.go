@@ -20,6 +20,8 @@ const (
 	// maxIssuerBytes bounds the certificate of an issuer, because each change of a mount parses all of them.
 	maxIssuerBytes = 64 << 10
 	defaultRef     = "default"
+	// nextIssuer is the name that root/rotate gives, and that root/replace makes the default.
+	nextIssuer = "next"
 )
 
 // authority holds the issuers, the keys and the configuration of a mount.
@@ -266,8 +268,10 @@ func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name stri
 	return i, true, nil
 }
 
+// offerAsDefault lets no revoked issuer replace the default, because a repeated import can bring one back.
 func (a *authority) offerAsDefault(i *issuer) {
-	if i.key != nil && (a.DefaultIssuer == "" || a.FollowsLatest) {
+	replaces := a.FollowsLatest && i.RevokedAt == 0
+	if i.key != nil && (a.DefaultIssuer == "" || replaces) {
 		a.DefaultIssuer = i.ID
 	}
 }

@@ -129,9 +129,9 @@ func (d *draft) setNameConstraints(rq *engine.Request) error {
 	return nil
 }
 
-// generateRoot returns the handler that creates a root. The root gets fallbackName if the request has
-// no issuer_name and that name is free.
-func (e *Engine) generateRoot(fallbackName string) changeHandler {
+// generateRoot returns the handler that creates a root. Only a rotation may repeat the subject of a valid
+// root without an issuer_name. Its root then gets the name nextIssuer, if that is free.
+func (e *Engine) generateRoot(isRotation bool) changeHandler {
 	return func(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
 		d := &draft{authority: a, signature: requestedSignature(rq)}
 		var err error
@@ -149,11 +149,7 @@ func (e *Engine) generateRoot(fallbackName string) changeHandler {
 		if err := d.signWith(ctx, rq, private.Public(), &d.Certificate, k); err != nil {
 			return nil, err
 		}
-		name := rq.Text("issuer_name")
-		if name == "" && a.findIssuer(fallbackName) == nil {
-			name = fallbackName
-		}
-		rs, err := d.finishRoot(ctx, rq, name)
+		rs, err := d.finishRoot(ctx, rq, isRotation)
 		if err == nil && isExported(rq) {
 			err = d.format.addPrivateKey(rs.Data, "certificate", private)
 		}
@@ -161,11 +157,35 @@ func (e *Engine) generateRoot(fallbackName string) changeHandler {
 	}
 }
 
+// refuseRepeatedRoot refuses the subject of a valid root. A repeated set-up would otherwise hand out a root
+// that signs nothing. It must not get the present root either: Terraform would delete that as the replaced one.
+func (a *authority) refuseRepeatedRoot(rq *engine.Request, subject pkix.Name) error {
+	wanted := subject.String()
+	for _, i := range a.Issuers {
+		isValidRoot := i.isRoot() && i.RevokedAt == 0 && !isExpired(rq, i.cert)
+		if isValidRoot && strings.EqualFold(i.cert.Subject.String(), wanted) {
+			return engine.Invalid("the mount already has a valid root with the subject %.200q: read it at issuer/%s, "+
+				"or add another one with root/rotate or with a new issuer_name", wanted, i.ID)
+		}
+	}
+	return nil
+}
+
 // finishRoot makes a signed root an issuer.
-func (d *draft) finishRoot(ctx context.Context, rq *engine.Request, name string) (*engine.Response, error) {
+func (d *draft) finishRoot(ctx context.Context, rq *engine.Request, isRotation bool) (*engine.Response, error) {
 	signed, err := d.parse()
 	if err != nil {
 		return nil, err
+	}
+	name := rq.Text("issuer_name")
+	switch {
+	case name != "":
+	case !isRotation:
+		if err := d.authority.refuseRepeatedRoot(rq, signed.Subject); err != nil {
+			return nil, err
+		}
+	case d.authority.findIssuer(nextIssuer) == nil:
+		name = nextIssuer
 	}
 	earlier := len(d.authority.Issuers)
 	if d.issuer, _, err = d.authority.addIssuer(rq, signed, name); err != nil {

@@ -169,9 +169,9 @@ func (e *Engine) issuerPaths() []engine.Path {
 	bundle, certificate := engine.Fields{"pem_bundle": engine.Text}, engine.Fields{"certificate": engine.Text}
 	selfIssued := ops{engine.Write: e.signSelfIssued}
 	return []engine.Path{
-		writePath("root/generate/{exported}", rootFields, e.changing(e.generateRoot(""))),
-		writePath("root/rotate/{exported}", rootFields, e.changing(e.generateRoot("next"))),
-		writePath("root/replace", issuersConfigFields, e.changing(setDefaultIssuer("next"))),
+		writePath("root/generate/{exported}", rootFields, e.changing(e.generateRoot(false))),
+		writePath("root/rotate/{exported}", rootFields, e.changing(e.generateRoot(true))),
+		writePath("root/replace", issuersConfigFields, e.changing(setDefaultIssuer(nextIssuer))),
 		verbatimPath("root/sign-intermediate", signCAFields, e.signIntermediate),
 		{Pattern: "root/sign-self-issued", Sudo: true, Fields: selfIssuedFields, Ops: selfIssued},
 		{Pattern: "root", Sudo: true, Ops: ops{engine.Delete: e.changing(deleteAllIssuers)}},
@@ -179,7 +179,7 @@ func (e *Engine) issuerPaths() []engine.Path {
 		writePath("intermediate/cross-sign", intermediateFields, e.changing(e.generateIntermediate)),
 		writePath("intermediate/set-signed", certificate, e.changing(importBundle("certificate", false))),
 		writePath("config/ca", bundle, e.changing(importBundle("pem_bundle", true))),
-		writePath("issuers/generate/root/{exported}", rootFields, e.changing(e.generateRoot(""))),
+		writePath("issuers/generate/root/{exported}", rootFields, e.changing(e.generateRoot(false))),
 		writePath("issuers/generate/intermediate/{exported}", intermediateFields, e.changing(e.generateIntermediate)),
 		writePath("issuers/import/bundle", bundle, e.changing(importBundle("pem_bundle", true))),
 		writePath("issuers/import/cert", bundle, e.changing(importBundle("pem_bundle", false))),

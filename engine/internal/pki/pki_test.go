@@ -299,3 +299,42 @@ func BenchmarkCreateCertificate(b *testing.B) {
 		}
 	})
 }
+
+func TestRepeatedRootIsRefused(t *testing.T) {
+	m := newMount(t)
+	again := values{"common_name": "Root", "key_type": "ec"}
+	for _, path := range []string{"root/generate/internal", "root/generate/exported", "issuers/generate/root/internal"} {
+		m.Refused(fsm.Invalid, "root/rotate", engine.Write, path, with(again, nil))
+	}
+	m.Refused(fsm.Invalid, "root/rotate", engine.Write, "root/generate/existing", values{"common_name": "ROOT"})
+	if issuers, keys := m.Keys(issuerPrefix), m.Keys(keyPrefix); issuers != 1 || keys != 1 {
+		t.Errorf("got %d issuers and %d keys, want one of each", issuers, keys)
+	}
+
+	unit := with(again, values{"ou": list{"b", "a"}, "country": list{"NO"}, "serial_number": "1"})
+	m.Write("root/generate/internal", with(unit, nil))
+	m.Refused(fsm.Invalid, "root/rotate", engine.Write, "root/generate/internal", with(unit, nil))
+	m.Write("root/generate/internal", with(again, values{"issuer_name": "second"}))
+	m.Refused(fsm.Invalid, "already in use", engine.Write, "root/generate/internal", with(again, values{"issuer_name": "second"}))
+	m.Is(m.Write("root/rotate/internal", with(again, nil)), "issuer_name", nextIssuer)
+}
+
+func TestRootThatHasEndedCanBeGeneratedAgain(t *testing.T) {
+	m := newMount(t)
+	again := values{"common_name": "Root", "key_type": "ec", "ttl": time.Hour}
+	m.Write("issuer/default/revoke", nil)
+	m.Write("root/generate/internal", with(again, nil))
+	m.Now = m.Now.Add(2 * time.Hour)
+	m.Write("root/generate/internal", with(again, nil))
+}
+
+func TestRepeatedImportOfARevokedIssuerKeepsTheDefault(t *testing.T) {
+	m := newMount(t)
+	m.Write("config/issuers", values{"default_follows_latest_issuer": true})
+	old := m.Write("root/generate/exported", values{"common_name": "Old", "key_type": "ec", "format": "pem_bundle"})
+	m.Write("issuer/default/revoke", nil)
+	m.Must(engine.Delete, "issuer/default", nil)
+	next := m.Write("root/rotate/internal", values{"common_name": "Next", "key_type": "ec"})
+	m.Write("config/ca", values{"pem_bundle": old["certificate"]})
+	m.Is(m.Must(engine.Read, "config/issuers", nil), "default", next["issuer_id"])
+}

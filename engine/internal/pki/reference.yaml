@@ -139,6 +139,9 @@ routes:
       issuer_name: (string) Its name.
       key_id: (string) The ID of the key.
       key_name: (string) Its name.
+    errors:
+      400: A name is in use. Or the request has no `issuer_name`, and the subject of a root that has neither
+        expired nor been revoked, which only `root/rotate` accepts.
     example: {common_name: Example Root, issuer_name: root-1, key_type: ec, ttl: 720h}
 
   - route: POST issuers/generate/root/{exported}

@@ -25,7 +25,8 @@ const (
 	// deletedPrefix marks deleted issuers, whose entries a restore brings back. An import empties the
 	// mark, because a restore would bring back a deleted mark too. Every change also writes authorityKey.
 	deletedPrefix = fsm.EndedIssuerPrefix
-	// noReplacementKey holds disable_replacement. It is kept, so that no restore lifts it.
+	// noReplacementKey holds disable_replacement, which is true if it is absent. It is kept, so that no
+	// restore lifts it.
 	noReplacementKey = storage.KeptPrefix + "disable-replacement"
 	defaultRef       = "default"
 	// maxIssuers lets one transaction delete all issuers, with three writes each.
@@ -165,12 +166,18 @@ var issuerKeyFields = keySpecFields.With(engine.Fields{
 	"private_key": engine.Text, "public_key": engine.Text, "generate_signing_key": engine.Boolean,
 })
 
+// generatesKey reports whether the issuerKeyFields ask for a new key.
+func generatesKey(rq *engine.Request) bool {
+	sendsKey := rq.Text("private_key") != "" || rq.Text("public_key") != ""
+	return !sendsKey && (rq.Boolean("generate_signing_key") || !rq.Has("generate_signing_key"))
+}
+
 // obtainIssuerKey generates or checks the key that the issuerKeyFields describe. It returns the issuer
 // and its private key in PEM.
 func obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, error) {
 	private, public := rq.Text("private_key"), rq.Text("public_key")
-	switch generate := rq.Boolean("generate_signing_key"); {
-	case private == "" && public == "" && (generate || !rq.Has("generate_signing_key")):
+	switch {
+	case generatesKey(rq):
 		spec, err := requestedSpec(rq.Values)
 		if err != nil {
 			return nil, nil, err
@@ -180,7 +187,7 @@ func obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, 
 			return nil, nil, err
 		}
 		return &issuer{ID: issuerID(key.public), PublicKey: string(ssh.MarshalAuthorizedKey(key.public))}, key.private, nil
-	case generate:
+	case rq.Boolean("generate_signing_key"):
 		return nil, nil, engine.Invalid("public_key and private_key must not be set when generate_signing_key is true")
 	case private == "" || public == "":
 		return nil, nil, engine.Invalid("missing public_key or private_key: send both, or neither to generate a key")
@@ -199,38 +206,73 @@ func obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, 
 	return is, []byte(private), checkKeyPair(ctx, rq, private, key)
 }
 
+// errConfigured starts with the words that bank-vaults recognizes.
+var errConfigured = engine.Invalid("keys are already configured; delete them before reconfiguring, or rotate: " +
+	"write issuers/import/NAME, let the hosts trust that key, and choose it at config/issuers")
+
+// writeCA sets the first issuer of a mount. It accepts the same key again, because set-up scripts run
+// more than once.
 func writeCA(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	a, err := loadAuthority(rq)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(a.Issuers) > 0 && refusesReplacement(rq): // bank-vaults recognizes the first words
-		return nil, engine.Invalid("keys are already configured; delete them before reconfiguring, or use " +
-			"issuers/import: config/issuers has disable_replacement")
-	}
-	return addIssuer(ctx, rq, "", true)
-}
-
-func refusesReplacement(rq *engine.Request) bool {
-	stored, _ := rq.Storage.Find(noReplacementKey)
-	return string(stored) == "true"
-}
-
-func importIssuer(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	return addIssuer(ctx, rq, rq.Text("issuer_name"), rq.Boolean("set_default"))
-}
-
-func addIssuer(
-	ctx context.Context, rq *engine.Request, name string, asDefault bool,
-) (*engine.Response, error) {
 	a, err := loadAuthority(rq)
 	if err != nil {
 		return nil, err
+	}
+	guarded := a.isGuarded(rq)
+	if guarded && generatesKey(rq) {
+		return nil, errConfigured
 	}
 	is, private, err := obtainIssuerKey(ctx, rq)
 	if err != nil {
 		return nil, err
 	}
+	if present := a.find(defaultRef); present != nil && present.ID == is.ID {
+		return present.response(), nil
+	}
+	if guarded {
+		return nil, errConfigured
+	}
+	return a.addIssuer(rq, is, private, "", true)
+}
+
+func refusesReplacement(rq *engine.Request) bool {
+	stored, _ := rq.Storage.Find(noReplacementKey)
+	return string(stored) != "false"
+}
+
+// isGuarded reports whether the mount has issuers that a repeated set-up must leave as they are.
+func (a *authority) isGuarded(rq *engine.Request) bool {
+	return len(a.Issuers) > 0 && refusesReplacement(rq)
+}
+
+// importIssuer adds an issuer. It refuses the requests whose repetition would change the keys of the mount.
+func importIssuer(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, err := loadAuthority(rq)
+	if err != nil {
+		return nil, err
+	}
+	name, asDefault, guarded := rq.Text("issuer_name"), rq.Boolean("set_default"), a.isGuarded(rq)
+	if guarded && name == "" && generatesKey(rq) {
+		return nil, engine.Invalid("keys are already configured: to generate a further one, give it a new issuer_name")
+	}
+	is, private, err := obtainIssuerKey(ctx, rq)
+	switch {
+	case err != nil:
+		return nil, err
+	case !guarded:
+	case isDeleted(rq, is.ID):
+		return nil, engine.Invalid("the issuer with this key was deleted, and hosts would trust it again: " +
+			"if you want that, first write disable_replacement=false to config/issuers")
+	case asDefault && a.find(is.ID) != nil && a.find(defaultRef) != nil && a.Default != is.ID:
+		return nil, engine.Invalid("the mount has this key already, and another default issuer: " +
+			"omit set_default, or change the default at config/issuers")
+	}
+	return a.addIssuer(rq, is, private, name, asDefault)
+}
+
+// addIssuer stores an issuer with its private key in PEM, unless the mount has that key.
+func (a *authority) addIssuer(
+	rq *engine.Request, is *issuer, private []byte, name string, asDefault bool,
+) (*engine.Response, error) {
 	var warnings []string
 	switch existing := a.find(is.ID); {
 	case existing != nil:
@@ -253,8 +295,7 @@ func addIssuer(
 	}
 	if asDefault && a.Default != "" && a.Default != is.ID {
 		warnings = append(warnings, fmt.Sprintf("This issuer replaces %s as the default. Hosts refuse its certificates "+
-			"until they trust its key; config/issuers switches back, and its disable_replacement keeps config/ca from "+
-			"doing this.", a.Default))
+			"until they trust its key; config/issuers switches back.", a.Default))
 	}
 	if asDefault || len(a.Issuers) == 1 {
 		a.Default = is.ID
@@ -356,14 +397,14 @@ var issuerConfigFields = engine.Fields{defaultRef: engine.Text, "disable_replace
 
 func (a *authority) describeConfig(rq *engine.Request) *engine.Response {
 	data := map[string]any{defaultRef: a.Default}
-	if refusesReplacement(rq) {
-		data["disable_replacement"] = true
+	if _, isSet := rq.Storage.Find(noReplacementKey); isSet {
+		data["disable_replacement"] = refusesReplacement(rq)
 	}
 	return &engine.Response{Data: data}
 }
 
 func readDefaultIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	if refusesReplacement(rq) { // the setting may precede the first issuer
+	if _, isSet := rq.Storage.Find(noReplacementKey); isSet { // the setting may precede the first issuer
 		a, err := loadAuthority(rq)
 		return a.describeConfig(rq), err
 	}

@@ -40,7 +40,7 @@ func TestRotation(t *testing.T) {
 	if got := m.file("public_keys"); got != next || m.Keys(privateKeyPrefix) != 1 {
 		t.Errorf("public_keys is %q with %d private keys, want only the new key", got, m.Keys(privateKeyPrefix))
 	}
-	m.Warns("config/ca", values{"key_type": "ed25519"}, "replaces")
+	m.Warns("issuers/import/last", values{"key_type": "ed25519", "set_default": true}, "replaces")
 	if rs, err := m.Do(engine.Delete, "issuer/default", nil); err != nil || len(rs.Warnings) != 1 {
 		t.Errorf("got %+v, %v, want a warning about the role", rs, err)
 	}
@@ -59,7 +59,8 @@ func TestImport(t *testing.T) {
 	signer, pair := newKeyPair(t)
 	m.Is(m.Write("issuers/import/own", pair), "public_key", pair["public_key"])
 	m.NotStored(strings.Split(pair.Text("private_key"), "\n")[3])
-	m.Warns("issuers/import", with(pair, values{"set_default": true}), "exists already", "replaces")
+	m.Warns("issuers/import", with(pair, values{}), "exists already")
+	m.Write("config/issuers", values{"default": "own"})
 	m.Has(m.Must(engine.Read, "config/ca", nil), values{"issuer_name": "own", "issuer_id": issuerID(signer.PublicKey())})
 
 	for refusal, request := range map[string]values{
@@ -68,7 +69,7 @@ func TestImport(t *testing.T) {
 		"send both":                {"private_key": pair["private_key"]},
 		"missing public_key":       {"generate_signing_key": false},
 		"must not be set":          with(pair, values{"generate_signing_key": true}),
-		"key_bits must be":         {"key_bits": int64(1024)},
+		"key_bits must be":         {"key_bits": int64(1024), "issuer_name": "weak"},
 		"already in use":           {"key_type": "ec", "issuer_name": "own"},
 		`neither "default"`:        {"key_type": "ec", "issuer_name": "Default"},
 		"nor of the form of an ID": {"key_type": "ec", "issuer_name": issuerID(signer.PublicKey())},
@@ -85,6 +86,7 @@ func TestRestoreBringsNoDeletedIssuerBack(t *testing.T) {
 	m := newMount(t, nil)
 	first := m.file("public_keys")
 	_, pair := newKeyPair(t)
+	m.Write("config/issuers", values{"disable_replacement": false})
 	m.Write("config/ca", with(pair, values{}))
 	beforeDeletion := m.Store
 	m.Must(engine.Delete, "issuer/default", nil)
@@ -101,16 +103,51 @@ func TestRestoreBringsNoDeletedIssuerBack(t *testing.T) {
 	m.Is(m.Must(engine.Read, "issuer/again", nil), "public_key", pair["public_key"])
 }
 
-func TestMountRefusesReplacement(t *testing.T) {
+func TestRepeatedSetUpChangesNoKey(t *testing.T) {
 	m := newMount(t, nil)
-	key, backup := values{"key_type": "ecdsa-sha2-nistp256", "key_bits": int64(4096)}, m.Store
+	_, first := newKeyPair(t)
+	_, other := newKeyPair(t)
+	m.Must(engine.Delete, "config/ca", nil)
+	for range 2 {
+		m.Is(m.Write("config/ca", with(first, values{})), "public_key", first["public_key"])
+		m.Write("issuers/import", with(first, values{"set_default": true}))
+	}
+	wantRefused := func(text, path string, request values) {
+		t.Helper()
+		trusted, signer := m.file("public_keys"), m.file("public_key")
+		m.Refused(fsm.Invalid, text, engine.Write, path, with(request, values{}))
+		if m.file("public_keys") != trusted || m.file("public_key") != signer {
+			t.Errorf("%s has changed the keys", path)
+		}
+	}
+	wantRefused("keys are already configured", "config/ca", values{"key_type": "ed25519"})
+	wantRefused("keys are already configured", "config/ca", other)
+	wantRefused("new issuer_name", "issuers/import", values{"key_type": "ed25519"})
+	wantRefused("new issuer_name", "issuers/import", values{"key_type": "ed25519", "set_default": true})
+
+	old := m.Must(engine.Read, "config/ca", nil)["issuer_id"].(string)
+	next := values{"key_type": "ed25519", "set_default": true}
+	m.Write("issuers/import/next", with(next, values{}))
+	wantRefused("already in use", "issuers/import/next", next)
+	wantRefused("keys are already configured", "config/ca", first)
+	wantRefused("another default issuer", "issuers/import", with(first, values{"set_default": true}))
+	m.Must(engine.Delete, "issuer/"+old, nil)
+	wantRefused("keys are already configured", "config/ca", first)
+	wantRefused("was deleted", "issuers/import/first", first)
+
+	m.Must(engine.Delete, "config/ca", nil) // Terraform replaces its resource this way
+	m.Is(m.Write("config/ca", with(first, values{})), "public_key", first["public_key"])
+}
+
+func TestMountCanAllowReplacement(t *testing.T) {
+	m := newMount(t, nil)
+	key := values{"key_type": "ecdsa-sha2-nistp256", "key_bits": int64(4096)}
+	m.Is(m.Write("config/issuers", values{"disable_replacement": false}), "disable_replacement", false)
+	m.Warns("config/ca", key, "replaces")
+	backup := m.Store
 	m.Write("config/issuers", values{"disable_replacement": true})
 	m.Restore(backup)
 	m.Write("issuers/import/next", with(key, values{}))
 	m.Is(m.Write("config/issuers", values{"default": "next"}), "disable_replacement", true)
 	m.Refused(fsm.Invalid, "delete them before reconfiguring", engine.Write, "config/ca", key)
-	m.Must(engine.Delete, "config/ca", nil)
-	m.Write("config/ca", key)
-	m.Write("config/issuers", values{"disable_replacement": false})
-	m.Write("config/ca", key)
 }

@@ -39,6 +39,7 @@ func TestSavedFiles(t *testing.T) {
 	for name := range pair {
 		pair[name] = "\uFEFF  " + strings.ReplaceAll(pair.Text(name), "\n", "\r\n  ")
 	}
+	m.Must(engine.Delete, "config/ca", nil)
 	m.Is(m.Write("config/ca", pair), "public_key", line(signer.PublicKey()))
 	m.mustSign(nil)
 }

@@ -26,10 +26,13 @@ parameters:
   ip: (required) The IP address of the host.
 routes:
   - route: POST config/ca
-    summary: Generates or imports an issuer, and makes it the default one.
-    description: Earlier issuers stay. To replace a key without an outage, use `issuers/import`.
+    summary: Generates or imports the first issuer, which becomes the default one.
+    description: A write of the default issuer's own key changes nothing. To rotate the key, use
+      `issuers/import/{issuer_name}`.
     data:
       +: ssh_issuer
+    errors:
+      400: The mount has an issuer already.
     example: {key_type: ed25519}
 
   - route: GET config/ca
@@ -47,13 +50,17 @@ routes:
     description: A key that the mount has already is not added again.
     data:
       +: ssh_issuer
+    errors:
+      400: The name is in use. Or the mount has other issuers, and the request would bring a deleted key
+        back, or make one of its keys the default again.
     example: {key_type: ed25519}
 
   - route: POST issuers/import
     summary: Generates or imports an issuer.
+    description: Once the mount has an issuer, a generated one needs an `issuer_name`.
     data:
       +: ssh_issuer
-    example: {key_type: ec}
+    example: {key_type: ec, issuer_name: spare}
 
   - route: LIST issuers
     summary: Lists the issuers.
@@ -82,18 +89,18 @@ routes:
     summary: Chooses the default issuer.
     parameters:
       default: The name or ID of the issuer. It is required without `disable_replacement`.
-      disable_replacement: A write of `config/ca` is refused while the mount has an issuer, as in Vault.
-        A write that omits this field keeps its value.
+      disable_replacement: It is true until you write it. With false, each write of `config/ca` replaces the
+        default issuer, as in OpenBao, and `issuers/import` accepts every repetition.
     data:
       default: (string) The ID of the default issuer.
-      disable_replacement: (boolean; optional) It is true if `config/ca` replaces no issuer.
+      disable_replacement: (boolean; optional) It is present once it has been written.
     example: {default: next}
 
   - route: GET config/issuers
     summary: Returns the ID of the default issuer.
     data:
       default: (string) The ID.
-      disable_replacement: (boolean; optional) It is true if `config/ca` replaces no issuer.
+      disable_replacement: (boolean; optional) It is present once it has been written.
 
   - route: GET public_key
     summary: Returns the public key of the default issuer.

@@ -266,7 +266,7 @@ func TestRSAIssuerWaitsForCPU(t *testing.T) {
 	}
 	busy(writeCA, nil)
 	busy(issueKey, values{"role": "r"})
-	m.Write("config/ca", values{"key_bits": int64(2048)})
+	m.Write("issuers/import/rsa", values{"key_bits": int64(2048), "set_default": true})
 	busy(signKey, values{"role": "r", "public_key": userKey})
 	for algorithm, want := range map[string]string{"": ssh.KeyAlgoRSASHA256, "rsa-sha2-512": ssh.KeyAlgoRSASHA512} {
 		m.Write("roles/r", values{

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -63,9 +64,33 @@ func (b *backend) importVersion(ctx context.Context, rq *engine.Request, k *key)
 	case rq.Integer("version") != 0:
 		return nil, engine.Invalid("version %d cannot be changed: it can only get the private key that it lacks", n)
 	default:
-		err = k.addVersion(v)
+		err = k.addImportedVersion(ctx, v)
 	}
 	return nil, cmp.Or(err, k.save())
+}
+
+// addImportedVersion adds no material that the key has. A repeated import would otherwise change the HMAC
+// key, or bring a retired version back into use.
+func (k *key) addImportedVersion(ctx context.Context, v *version) error {
+	turns := turnsOf(k.rq)
+	defer turns.stop()
+	for _, n := range slices.Backward(k.numbersFrom(1)) {
+		if err := turns.wait(ctx); err != nil {
+			return err
+		}
+		stored, err := k.open(n)
+		switch {
+		case err != nil:
+			return err
+		case !stored.hasMaterialOf(v):
+		case n == k.Latest:
+			return nil
+		default:
+			return engine.Invalid("version %d of the key has this material already: import new material, "+
+				"or set version=%[1]d to add the private key that it lacks", n)
+		}
+	}
+	return k.addVersion(v)
 }
 
 // importedVersion returns the version that the request holds.

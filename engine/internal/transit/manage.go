@@ -85,7 +85,9 @@ func (b *backend) createKey(ctx context.Context, rq *engine.Request) (*engine.Re
 	}
 	k, err := b.findKey(rq, rq.Text("name"))
 	existed := k != nil
-	if !existed && err == nil {
+	if existed {
+		err = k.checkSameKind(s)
+	} else if err == nil {
 		k, err = b.generateKey(ctx, rq, s)
 	}
 	if err != nil {
@@ -96,6 +98,27 @@ func (b *backend) createKey(ctx context.Context, rq *engine.Request) (*engine.Re
 		rs.Warnings = append(rs.Warnings, fmt.Sprintf("key %s already existed", k.name))
 	}
 	return rs, err
+}
+
+// checkSameKind refuses a request to create the key that names another value for a setting which cannot
+// change. Its success would promise a key that the client does not get.
+func (k *key) checkSameKind(requested settings) error {
+	for _, field := range []struct {
+		name         string
+		isSet        bool
+		sent, stored any
+	}{
+		{"type", k.rq.Text("type") != "", requested.typ.name, k.typ.name},
+		{"derived", k.rq.Has("derived"), requested.Derived, k.Derived},
+		{"convergent_encryption", k.rq.Has("convergent_encryption"), requested.Convergent, k.Convergent},
+		{"key_size", k.rq.Integer("key_size") != 0, requested.Size, k.Size},
+	} {
+		if field.isSet && field.sent != field.stored {
+			return engine.Invalid("key %s already exists with %s=%v, which cannot change: "+
+				"choose another name for a key with %[2]s=%[4]v", k.name, field.name, field.stored, field.sent)
+		}
+	}
+	return nil
 }
 
 // generateKey stores a new key with its first version.

@@ -81,6 +81,7 @@ routes:
     data:
       +: transit_key
     errors:
+      400: The key exists with another `type`, `derived`, `convergent_encryption` or `key_size` than the request names.
       503: Too many RSA keys are being generated on this node.
     example: {type: rsa-2048, exportable: true, allow_plaintext_backup: true}
 
@@ -329,6 +330,7 @@ routes:
   - route: POST keys/{name}/import_version
     like: POST keys/{name}/import
     summary: Adds a version to an imported key.
+    description: The material of the latest version changes nothing, and that of an earlier one is refused.
     parameters:
       version: An existing version that has only its public key, and gets its private key.
     example:

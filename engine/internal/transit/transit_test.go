@@ -255,6 +255,45 @@ func TestImportTakesWhatAWrappedExportGives(t *testing.T) {
 	m.refuses("cannot be changed", "keys/copy/import_version", with(wrapped, values{"version": int64(1)}))
 }
 
+func TestRepeatedCreationKeepsTheKey(t *testing.T) {
+	m := newMount(t)
+	kind := values{"type": "chacha20-poly1305", "derived": true}
+	m.Write("keys/k", with(kind))
+	m.Write("keys/mac", values{"type": "hmac", "key_size": int64(64)})
+	for _, request := range []values{kind, {}, {"type": ""}, {"convergent_encryption": false}} {
+		m.Warns("keys/k", with(request), "already existed")
+	}
+	m.Warns("keys/mac", values{"type": "hmac"}, "already existed")
+	m.refuses("type=chacha20-poly1305", "keys/k", values{"type": "aes256-gcm96"})
+	m.refuses("derived=true", "keys/k", values{"derived": false})
+	m.refuses("convergent_encryption=false", "keys/k", with(kind, values{"convergent_encryption": true}))
+	m.refuses("key_size=64", "keys/mac", values{"type": "hmac", "key_size": int64(32)})
+
+	m.Must(engine.Delete, "keys/k/soft-delete", nil)
+	m.Has(m.Write("keys/k", with(kind)), values{"soft_deleted": true, "latest_version": 1})
+}
+
+func TestRepeatedImportAddsNoVersion(t *testing.T) {
+	m := newMount(t)
+	public := m.Must(engine.Read, "wrapping_key", nil)["public_key"]
+	m.Write("keys/target/import", values{"type": "rsa-4096", "public_key": public})
+	for _, keyType := range []string{"aes256-gcm96", "ed25519"} {
+		source, path := "source-"+keyType, "keys/"+keyType
+		m.Write("keys/"+source, values{"type": keyType, "exportable": true})
+		m.Write("keys/"+source+"/rotate", nil)
+		wrapped := func(version string) values {
+			keys := m.Must(engine.Read, "byok-export/target/"+source, nil)["keys"].(map[string]string)
+			return values{"ciphertext": keys[version]}
+		}
+		m.Write(path+"/import", with(wrapped("1"), values{"type": keyType}))
+		for range 2 {
+			m.Write(path+"/import_version", wrapped("2"))
+		}
+		m.refuses("version 1 of the key has this material", path+"/import_version", wrapped("1"))
+		m.Is(m.Must(engine.Read, path, nil), "latest_version", 2)
+	}
+}
+
 func FuzzRestore(f *testing.F) {
 	for _, v := range vectors(f) {
 		text, _ := base64.StdEncoding.DecodeString(v.Backup)

@@ -7,6 +7,7 @@ import (
 	"crypto/cipher"
 	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/subtle"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -86,6 +87,14 @@ func (v *version) parsePair(t *keyType, publicDER []byte) (err error) {
 func (v *version) equal(other *version) bool {
 	return bytes.Equal(v.HMAC, other.HMAC) && bytes.Equal(v.publicDER, other.publicDER) &&
 		(v.private == nil) == (other.private == nil) && (v.public != nil || bytes.Equal(v.Key, other.Key))
+}
+
+// hasMaterialOf reports whether two versions of one type have the same secret or public key.
+func (v *version) hasMaterialOf(other *version) bool {
+	if v.public != nil {
+		return bytes.Equal(v.publicDER, other.publicDER)
+	}
+	return subtle.ConstantTimeCompare(v.Key, other.Key) == 1
 }
 
 // generateVersion makes a random version. size is that of an HMAC key.

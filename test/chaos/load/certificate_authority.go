@@ -48,7 +48,9 @@ func certificateSetup(keyPrefix string) []request {
 		post("sys/policies/acl/"+certificatePolicy, map[string]any{"policy": `
 path "auth/token/create" { capabilities = ["update"] }
 path "+/+/tied"          { capabilities = ["update"] }`}),
-		mount(pkiMount, "pki"), pkiAuthority.rotation, mount(sshMount, "ssh"), sshAuthority.rotation,
+		mount(pkiMount, "pki"), pkiAuthority.rotation, mount(sshMount, "ssh"),
+		post(sshMount+"/config/issuers", map[string]any{"disable_replacement": false}), // each rotation is the same request
+		sshAuthority.rotation,
 		post(pkiMount+"/config/issuers", map[string]any{"default_follows_latest_issuer": true}),
 		post(pkiMount+"/config/urls", map[string]any{
 			"enable_templating": true, "crl_distribution_points": crlServer + pkiMount + "/issuer/{{issuer_id}}/crl/der",

@@ -84,7 +84,10 @@ func readDefaultIssuer(c *page.Context, m camount.Mount) ([]issuer, error) {
 
 var issuerSchema = &engine.Schema{Groups: []engine.Group{
 	{Fields: []engine.Field{
-		{Name: "issuer_name", Kind: engine.Text, Help: "An optional name, by which roles can refer to the issuer."},
+		{
+			Name: "issuer_name", Kind: engine.Text,
+			Help: "A name by which roles can refer to the issuer. Each generated key but the first needs one.",
+		},
 		{
 			Name: "key_type", Kind: engine.Text, Default: "ed25519", Choices: []string{"ed25519", "ec", "rsa"},
 			Help: "The type of a generated key: Ed25519, ECDSA with P-256, or RSA with 4096 bits.",
