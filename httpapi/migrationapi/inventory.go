@@ -28,14 +28,18 @@ const inventoryPrefix = "migration-inventory/"
 
 var inventoryFeature = request.Feature{Name: "the inventory of a migration", Since: fsm.MigrationVersion}
 
-var inventoryFields = engine.Fields{"names": engine.Pairs}
+var inventoryFields = engine.Fields{"names": engine.Pairs, "fingerprints": engine.Pairs}
+
+func hashOfName(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return hex.EncodeToString(sum[:16])
+}
 
 func inventoryKey(name string) string {
-	sum := sha256.Sum256([]byte(name))
 	if strings.HasPrefix(name, namespaceSourceFolder) {
-		return namespaceSourcePrefix + hex.EncodeToString(sum[:16])
+		return namespaceSourcePrefix + hashOfName(name)
 	}
-	return inventoryPrefix + hex.EncodeToString(sum[:16])
+	return inventoryPrefix + hashOfName(name)
 }
 
 func inventoryStorage(rq *request.Context) (mt mount.Mount, s storage.Store) {
@@ -52,7 +56,8 @@ func inInventory(rq *request.Context, name string) bool {
 }
 
 type inventoryData struct {
-	Sources map[string][]string `json:"sources"`
+	Sources      map[string][]string `json:"sources"`
+	Fingerprints map[string]string   `json:"fingerprints"`
 }
 
 func readInventory(rq *request.Context) (*wire.Response, error) {
@@ -66,11 +71,18 @@ func readInventory(rq *request.Context) (*wire.Response, error) {
 	for _, names := range sources {
 		slices.Sort(names)
 	}
-	return wire.System(&inventoryData{sources}), nil
+	fingerprints, err := readFingerprints(rq, s)
+	if err != nil {
+		return nil, err
+	}
+	return wire.System(&inventoryData{sources, fingerprints}), nil
 }
 
 func updateInventory(rq *request.Context) (*wire.Response, error) {
-	var writes []fsm.Write
+	writes, err := fingerprintWrites(rq)
+	if err != nil {
+		return nil, err
+	}
 	for name, source := range rq.Fields.Pairs("names") {
 		switch {
 		case strings.Contains(source, "\n"):
@@ -128,7 +140,8 @@ func barOwnTokens(rq *request.Context, now token.Instant) error {
 }
 
 func deleteInventory(rq *request.Context) (*wire.Response, error) {
-	return nil, writeInventory(rq, fsm.Write{Kind: fsm.WriteDeletePrefix, Key: inventoryPrefix})
+	return nil, writeInventory(rq, fsm.Write{Kind: fsm.WriteDeletePrefix, Key: inventoryPrefix},
+		fsm.Write{Kind: fsm.WriteDeletePrefix, Key: fingerprintPrefix})
 }
 
 func writeInventory(rq *request.Context, writes ...fsm.Write) error {

@@ -77,14 +77,16 @@ func (f *oldServerFlags) readToken() (string, error) {
 // migrateFlags are the flags of `grove migrate` and `grove migrate verify`.
 type migrateFlags struct {
 	oldServerFlags
-	dryRun, yes, keepExisting, copyUncertain bool
-	accept                                   []string
+	dryRun, yes, overwrite, keepExisting, copyUncertain bool
+	accept                                              []string
 }
 
 func (f *migrateFlags) register(c *cobra.Command) {
 	f.oldServerFlags.register(c)
+	c.Flags().BoolVar(&f.overwrite, "overwrite", false,
+		"replace the objects that were changed in Grove, and bring back those that were deleted there")
 	c.Flags().BoolVar(&f.keepExisting, "keep-existing", false,
-		"leave the objects that Grove has, even if they differ, and those that were deleted in Grove")
+		"only add objects and versions, and leave even the objects that only the old server has changed")
 	c.Flags().BoolVar(&f.copyUncertain, "copy-uncertain", false,
 		"with -keep-existing, copy the objects that a killed run was just creating")
 	c.Flags().StringSliceVar(&f.accept, "accept", nil,
@@ -110,8 +112,11 @@ func (f *migrateFlags) config(s *session) (c migrate.Config, err error) {
 	if s.client.PrintsOnly() {
 		return c, errors.New("-output-curl-string and -output-policy cannot print a migration: use -dry-run")
 	}
+	if f.overwrite && f.keepExisting {
+		return c, errors.New("-overwrite and -keep-existing cannot be combined")
+	}
 	c = migrate.Config{
-		New: s.client.Preparatory(), KeepExisting: f.keepExisting, CopyUncertain: f.copyUncertain,
+		New: s.client.Preparatory(), Overwrite: f.overwrite, KeepExisting: f.keepExisting, CopyUncertain: f.copyUncertain,
 		Progress: s.migrationProgress(),
 	}
 	for _, name := range f.accept {

@@ -68,6 +68,7 @@ func TestMigrateTellsItsResultByExitCodes(t *testing.T) {
 		{slices.Concat([]string{"migrate", "verify"}, from), 2, "-accept=missing,restriction"},
 		{slices.Concat([]string{"migrate", "-dry-run"}, from), 2, "[restriction] Grove cannot enforce subscribe_event_types"},
 		{slices.Concat([]string{"migrate", "-yes", "-accept=all"}, from), 1, "want some of"},
+		{slices.Concat([]string{"migrate", "-yes", "-overwrite", "-keep-existing"}, from), 1, "cannot be combined"},
 		{slices.Concat([]string{"migrate", "-yes", "-accept=warning"}, from), 2, "Changed objects"},
 		{slices.Concat([]string{"migrate", "verify", "-accept=restriction"}, from), 0, "[restriction, accepted]"},
 		{slices.Concat([]string{"migrate", "adopt", "-for=1h"}, from), 0, "Success"},

@@ -57,11 +57,11 @@ func (m *migration) copyEngineConfig(path string, omitted ...string) error {
 	if err := cmp.Or(presentErr, err); err != nil {
 		return err
 	}
-	if present = present.without(omitted...); len(present.differences(defaults)) == 0 {
-		present = nil
-	}
-	m.notePart(path, present != nil)
+	present = m.unlessDefault(path, present.without(omitted...), defaults, old)
 	m.copyEach(EngineEntries, []string{path}, func(string) (outcome, error) {
+		if m.isRepeated || present == nil {
+			m.assume(path, defaults)
+		}
 		want, err := m.rehearseExactly(path, path, old.without(omitted...))
 		if err != nil || present == nil && len(want.differences(defaults)) == 0 {
 			return unchanged, err
@@ -72,6 +72,17 @@ func (m *migration) copyEngineConfig(path string, omitted ...string) error {
 		return m.replaceIfDifferent(path, path, m.withholdEngineChanges(path, want, present), present)
 	})
 	return nil
+}
+
+// unlessDefault records a configuration, and returns Grove's side of it. That is nil if it has only defaults,
+// unless somebody has gone back to them in the fields of old.
+func (m *migration) unlessDefault(path string, present, defaults, old object) object {
+	isDefault := len(present.differences(defaults)) == 0
+	m.notePart(path, !isDefault || m.fingerprintOf(path) != nil)
+	if isDefault && !m.changedInGrove(path, present.pick(slices.Collect(maps.Keys(old))...)) {
+		return nil
+	}
+	return present
 }
 
 // rehearseExactly returns the fields of old as Grove shows them. Unlike the write of a login method, its
@@ -96,16 +107,14 @@ func (m *migration) rehearseExactly(name, stagePath string, old object) (object,
 // replaceIfDifferent is writeIfDifferent for a write that resets the fields which it omits. It repeats
 // the settings that only Grove has, such as revoke_with_token, because they may restrict something.
 func (m *migration) replaceIfDifferent(name, path string, want, present object) (outcome, error) {
+	c := compare(name, want, present)
 	if present == nil {
-		return created, m.write(name, path, want)
-	}
-	if !m.mayUpdate(name, want.differences(present)...) {
-		return unchanged, nil
+		return created, m.writeCopy(c, path, want)
 	}
 	body := present.without("default")                                 // of config/issuers, which refuses an empty one
 	if (want["key_type"] == "otp") != (present["key_type"] == "otp") { // the types of SSH roles have other fields
 		clear(body)
 	}
 	maps.Copy(body, want)
-	return updated, m.write(name, path, body)
+	return m.copyCompared(c, path, body)
 }

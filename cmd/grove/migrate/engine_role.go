@@ -24,9 +24,9 @@ func (m *migration) copyEngineRole(path string, ids issuerIDs, refusals roleRefu
 	ref := old.text("issuer_ref")
 	if id, isID := ids[ref]; id != "" {
 		old["issuer_ref"] = id
-	} else if isID && (!m.KeepExisting || present == nil || present.text("issuer_ref") == ref) {
+	} else if isID && (m.Overwrite || present == nil || present.text("issuer_ref") == ref) {
 		m.differ(ChangedField, path, "issuer_ref is the ID of an issuer that Grove lacks, so the role cannot issue. "+
-			"Import the issuer, or name another one in Grove and add -keep-existing.")
+			"Import the issuer, or name another one in Grove.")
 	}
 	want, err := m.rehearseExactly(path, path, old)
 	if err != nil {
@@ -45,10 +45,9 @@ func (m *migration) compareDefaultIssuers(path, old, present string, ids issuerI
 	if old == "" || present == "" || ids[old] == present {
 		return
 	}
-	if m.KeepExisting && !slices.Contains(slices.Collect(maps.Values(ids)), present) {
-		m.differ(Kept, path, "-keep-existing leaves Grove's own default issuer.")
+	if !m.Overwrite && !slices.Contains(slices.Collect(maps.Values(ids)), present) {
+		m.differ(Kept, path, "Grove keeps its own default issuer.")
 		return
 	}
-	m.differ(ChangedField, path, "The servers have different default issuers. Set the default in Grove, "+
-		"or add -keep-existing if it is a new issuer.")
+	m.differ(ChangedField, path, "The servers have different default issuers. Set the default in Grove.")
 }

@@ -10,11 +10,13 @@ import (
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
-func (p *pair) writeNew(path string, body obj) {
+func (p *pair) writeNew(path string, body obj) *apitest.Response {
 	p.Helper()
-	if r := p.Post(root, path, body); r.Status >= 300 {
+	r := p.Post(root, path, body)
+	if r.Status >= 300 {
 		p.Fatalf("POST %s in Grove: status %d: %s", path, r.Status, r.Raw)
 	}
+	return r
 }
 
 func (p *pair) copyKeepingExisting() *migrate.Report {
@@ -200,7 +202,7 @@ func TestSSHIssuersByID(t *testing.T) {
 	imported := p.Get(root, "ssh/issuer/copy").Want(200)
 	oldKey(imported.Text("data.public_key"))
 	p.writeNew("ssh/config/issuers", obj{"default": "own"})
-	p.wantDifferences(p.copy(), "changed-field ssh/config/issuers")
+	p.wantDifferences(p.copy(), "kept ssh/config/issuers")
 	p.Get(root, "ssh/roles/web").Is("data.issuer_ref", imported.Text("data.issuer_id"))
 }
 

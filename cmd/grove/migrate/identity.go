@@ -126,7 +126,7 @@ func (s *identities) createGroup(path string, g *group) error {
 	if present == nil {
 		body := g.allowed.pick("id", "name", "policies").asWrite(nil)
 		body["external"], g.outcome = old["type"] == "external", created
-		if err := s.write(path, importPath+"group", body); err != nil {
+		if err := s.writeCopy(compare(path, body.pick("name", "policies"), nil), importPath+"group", body); err != nil {
 			return err
 		}
 	}
@@ -138,8 +138,9 @@ func (s *identities) createGroup(path string, g *group) error {
 	case !comesAlong:
 		s.note(path, lostAlias)
 		return nil
-	case s.aliasStaysDeleted(path, groupAlias, alias, present.object("alias")):
-		return nil
+	}
+	if deleted, err := s.aliasStaysDeleted(path, groupAlias, alias, present.object("alias")); deleted || err != nil {
+		return err
 	}
 	want := object{"id": alias["id"], "name": alias["name"], "mount_accessor": accessor, "canonical_id": old["id"]}
 	s.checkFields(path, alias, identityFields, aliasFields)
@@ -169,18 +170,19 @@ func (s *identities) completeGroup(path string) (o outcome, err error) {
 		}
 		joined, memberships = s.newMembers(path, g, present)
 	}
+	c := compare(path, want.asWrite(present), present)
 	if g.outcome == created {
-		return created, s.writeWithParts(path, path, want.asWrite(present), memberships...)
+		return created, s.writeCopy(c, path, c.want, memberships...)
 	}
-	if s.KeepExisting && len(joined) > 0 {
+	if len(joined) > 0 && s.authorOf(c) != byOldServer { // new members must not escape the group's restrictions
 		maps.Copy(present, joined)
-		s.mayUpdate(path, want.asWrite(present).differences(present)...)
+		s.mayUpdate(c)
 		return updated, s.writeWithParts(path, path, joined, memberships...)
 	}
-	if !s.mayUpdate(path, want.asWrite(present).differences(present)...) {
+	if !s.mayUpdate(c) {
 		return g.outcome, nil
 	}
-	return updated, s.writeWithParts(path, path, want.asWrite(present), memberships...)
+	return updated, s.writeCopy(c, path, c.want, memberships...)
 }
 
 // idsInGrove returns the IDs that entities or groups of the old server have in Grove, as a JSON list.
@@ -241,9 +243,12 @@ func (s *identities) createEntity(path string, old object, contested bool, unres
 	}
 	body := old.pick("id", "name", "policies").asWrite(nil)
 	body["disabled"] = old.flag("disabled") || contested || unrestricted != nil
-	err := s.write(path, importPath+"entity", body)
+	create := func(body object) error {
+		return s.writeCopy(compare(path, body.pick("name", "policies"), nil), importPath+"entity", body)
+	}
+	err := create(body)
 	if isRefusal(err) { // completeEntity gets the same refusal
-		err = s.write(path, importPath+"entity", object{"id": old["id"], "name": old["id"], "disabled": true})
+		err = create(object{"id": old["id"], "name": old["id"], "disabled": true})
 	}
 	if err != nil {
 		return 0, err
@@ -266,11 +271,13 @@ func (s *identities) disableIfRefused(path string, refusal error) error {
 // new one.
 func (s *identities) completeEntity(path string, old, present object) (outcome, error) {
 	s.checkEntity(path, old, present)
-	want := old.pick("name", "policies", "metadata").asWrite(present)
-	if old.flag("disabled") { // a run never enables an entity that was disabled in Grove
-		want["disabled"] = true
+	disabling, err := s.copyDisabled(path, old, present)
+	if err != nil {
+		return 0, err
 	}
+	want := old.pick("name", "policies", "metadata").asWrite(present)
 	o, err := s.writeIfDifferent(path, entityFolder+old.text("id"), want, present)
+	o = max(o, disabling)
 	unmatched := present.objects("aliases")
 	for _, alias := range old.objects("aliases") {
 		accessor, comesAlong := s.accessors[object(alias).text("mount_accessor")]
@@ -292,13 +299,31 @@ func (s *identities) completeEntity(path string, old, present object) (outcome, 
 	return o, err
 }
 
+// copyDisabled disables an entity that the old server has disabled, whatever else Grove has changed in it. A run
+// never enables one.
+func (s *identities) copyDisabled(path string, old, present object) (outcome, error) {
+	route := entityFolder + old.text("id")
+	c := comparison{name: path, key: route + " disabled", want: old.only("disabled"), present: present.only("disabled")}
+	switch {
+	case !old.flag("disabled"):
+		if s.fingerprintOf(c.key) != nil {
+			s.setFingerprint(c.key, fingerprint{})
+		}
+		return unchanged, nil
+	case present == nil: // createEntity has disabled it
+		return unchanged, s.saveCopy(c)
+	}
+	s.assume(c.key, nil)
+	return s.copyCompared(c, route, c.want)
+}
+
 // checkEntity reports the differences of an entity that no write mends.
 func (s *identities) checkEntity(path string, old, present object) {
 	s.checkFields(path, old, identityFields, entityFields)
 	switch {
 	case !present.flag("disabled") || old.flag("disabled"):
 	case s.KeepExisting:
-		s.mayUpdate(path, "disabled")
+		s.keep(path, "disabled")
 	default:
 		s.differ(ChangedField, path, "The entity is disabled only in Grove, and no run enables it.")
 	}

@@ -17,6 +17,8 @@ import (
 const (
 	inventoryPath  = importPath + "inventory"
 	inventoryBatch = 500 // names in one request
+	// namesField and fingerprintsField are the fields of a write.
+	namesField, fingerprintsField = "names", "fingerprints"
 	// uncopiedSuffix follows the source of an object that no run has seen in Grove yet.
 	uncopiedSuffix = " uncopied"
 	// creatingSuffix follows the source of an object while a run creates it.
@@ -29,7 +31,7 @@ const (
 )
 
 var errDeletedInGrove = &objectError{
-	kind: Kept, text: "These objects were deleted in Grove, and -keep-existing does not bring them back.",
+	kind: Kept, text: "These objects were deleted in Grove, and only -overwrite brings them back.",
 }
 
 // builtInObjects exist on every server.
@@ -84,10 +86,10 @@ func (f *findings) sides(name string) (atOldServer, inGrove bool) {
 
 // staysDeleted reports whether the run must not bring back an object that was deleted in Grove.
 func (m *migration) staysDeleted(name string) bool {
-	if _, inGrove := m.sides(name); inGrove || !m.KeepExisting {
+	if _, inGrove := m.sides(name); inGrove || m.Overwrite {
 		return false
 	}
-	if !m.CopyUncertain && slices.Contains(m.uncertain, name) {
+	if m.KeepExisting && !m.CopyUncertain && slices.Contains(m.uncertain, name) {
 		m.abort(fmt.Errorf("a killed run was just creating these objects, so Grove cannot tell whether you have "+
 			"deleted %s since: add -copy-uncertain, and delete the unwanted ones afterwards: %s",
 			name, strings.Join(m.uncertain, ", ")))
@@ -188,6 +190,8 @@ func (m *migration) readInventory() error {
 			m.inventory[name] = source == m.source
 		}
 	}
+	m.isRepeated = m.isRepeated || len(m.inventory) > 0
+	m.loadFingerprints(data.object(fingerprintsField))
 	return nil
 }
 
@@ -203,7 +207,8 @@ func (m *migration) compareInventory() (own []string, change inventoryChange) {
 	}
 	change = inventoryChange{}
 	for name := range m.atOldServer {
-		if copied, recorded := m.inventory[name]; !copied && m.inGrove[name] {
+		isGrovesOwn := m.failed[name] || m.conflicts[name] // its deletion makes room for the copy
+		if copied, recorded := m.inventory[name]; !copied && m.inGrove[name] && (m.made[name] || !isGrovesOwn) {
 			change[name] = m.source
 		} else if !recorded {
 			change[name] = m.source + uncopiedSuffix
@@ -233,20 +238,28 @@ func (m *migration) inUnlistedMount(name string) bool {
 	return false
 }
 
-// UpdateInventory stores the names of the report's objects in Grove. A real run does that at its end.
+// UpdateInventory stores the names and fingerprints of the report's objects. A real run does that at its end.
 // A caller does it for a plan that is accepted, because the run may be killed, or have nothing to copy.
 func UpdateInventory(ctx context.Context, c Config, r *Report) error {
-	return (&migration{Config: c, ctx: ctx, cluster: inNamespace(c.New, "")}).writeInventory(r.inventory)
+	m := &migration{Config: c, ctx: ctx, cluster: inNamespace(c.New, "")}
+	if err := m.writeInventoryField(fingerprintsField, r.fingerprints); err != nil {
+		return err
+	}
+	return m.writeInventory(r.inventory)
 }
 
-// writeInventory returns no *objectError, so that a failure ends the run.
 func (m *migration) writeInventory(change inventoryChange) error {
+	return m.writeInventoryField(namesField, change)
+}
+
+// writeInventoryField returns no *objectError, so that a failure ends the run.
+func (m *migration) writeInventoryField(field string, change inventoryChange) error {
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(change)), inventoryBatch) {
 		batch := inventoryChange{}
 		for _, name := range names {
 			batch[name] = change[name]
 		}
-		if _, err := m.call(m.cluster, http.MethodPost, inventoryPath, nil, object{"names": batch}); err != nil {
+		if _, err := m.call(m.cluster, http.MethodPost, inventoryPath, nil, object{field: batch}); err != nil {
 			return fmt.Errorf("writing %s: %v", inventoryPath, err)
 		}
 	}

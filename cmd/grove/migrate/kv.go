@@ -3,7 +3,6 @@ package migrate
 import (
 	"cmp"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -107,6 +106,9 @@ func (m *migration) copyKVConfig(mountPath string, isNew bool) (outcome, error) 
 	if isNew {
 		present = nil
 	}
+	if err := m.assumeDefaults(mountPath + "config"); err != nil {
+		return 0, err
+	}
 	m.checkFields(mountPath, old, kvSettings)
 	return m.writeIfDifferent(mountPath, mountPath+"config",
 		m.withinKVLimits(mountPath, old.pick(kvSettings...)), present)
@@ -127,13 +129,14 @@ func (m *migration) withinKVLimits(name string, settings object) object {
 
 func (m *migration) copyUnversioned(path string) (outcome, error) {
 	old, present, err := m.readListed(path)
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, err
-	case present == nil:
-		return created, m.write(path, path, old)
-	case reflect.DeepEqual(old, present) || !m.mayUpdate(path, "data"):
-		return unchanged, nil
 	}
-	return updated, m.write(path, path, old)
+	c := compare(path, object{"data": map[string]any(old)}, nil)
+	c.isNeverWithheld = true
+	if present != nil {
+		c.present = object{"data": map[string]any(present)}
+		m.assume(path, nil) // version 1 keeps no history, so not even a first run replaces a value of Grove
+	}
+	return m.copyCompared(c, path, old)
 }

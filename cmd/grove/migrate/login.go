@@ -67,6 +67,9 @@ func (m *migration) copyLoginConfig(path, kind string) (outcome, error) {
 	if old == nil || err != nil {
 		return unchanged, err
 	}
+	if err := m.assumeDefaults(path); err != nil {
+		return 0, err
+	}
 	var secret string
 	configured := present.text("binddn") != "" || present.text("kubernetes_host") != ""
 	switch {
@@ -94,7 +97,7 @@ func (m *migration) copyLoginConfig(path, kind string) (outcome, error) {
 // checkUntouched reports the differences of a configuration that no run replaces.
 func (m *migration) checkUntouched(path string, old, present object) {
 	if settings := writableFields(old); m.KeepExisting {
-		m.mayUpdate(path, settings.differences(present)...)
+		m.keep(path, settings.differences(present)...)
 	} else {
 		m.checkValues(path, settings, present)
 	}
@@ -132,7 +135,12 @@ func (m *migration) copyAppRole(path string) (outcome, error) {
 	if m.inventory[path] && !m.exists(path) {
 		m.note(path, "These roles were deleted in Grove, so their earlier secret IDs stay revoked. Issue new ones.")
 	}
-	role, err := m.copyEntry(path, nil)
+	// A new role gets its role ID at once. After a killed run, a generated one would look like a change in Grove.
+	initial, err := m.readOptional(m.Old, path+"/role-id")
+	if err != nil {
+		return 0, err
+	}
+	role, err := m.copyEntry(path, initial.pick("role_id"))
 	if err != nil {
 		return role, err
 	}

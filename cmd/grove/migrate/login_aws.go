@@ -22,6 +22,9 @@ func (m *migration) copyAWSEntry(path string) (outcome, error) {
 	if present.flag("secret_key_set") {
 		old["access_key"] = present["access_key"] // the secret belongs to it
 	}
+	if err := m.assumeDefaults(path); err != nil {
+		return 0, err
+	}
 	if strings.HasSuffix(path, "/config/identity") {
 		return m.copyAWSIdentity(path, old, present)
 	}

@@ -75,29 +75,6 @@ func TestDenyWithATemplateIsADifference(t *testing.T) {
 	}
 }
 
-func TestSSHAuthorityIsReplaceableAsAtTheOldServer(t *testing.T) {
-	pretendOpenBao := func(p *pair) { p.pretendVersion("v2.6.2+builtin.bao") }
-	for name, c := range map[string]struct {
-		prepare func(*pair)
-		want    int
-	}{
-		"Vault":              {(*pair).pretendVault, 400},
-		"OpenBao":            {pretendOpenBao, 200},
-		"Grove":              {func(*pair) {}, 200},
-		"Grove that refuses": {func(p *pair) { p.writeOld("ssh/config/issuers", obj{"disable_replacement": true}) }, 400},
-	} {
-		t.Run(name, func(t *testing.T) {
-			p, key := newPair(t), obj{"key_type": "ed25519"}
-			p.writeOld("sys/mounts/ssh", obj{"type": "ssh"})
-			p.writeOld("ssh/config/ca", key)
-			c.prepare(p)
-			p.copyExactly()
-			p.Post(root, "ssh/config/ca", key).Want(200)
-			p.Post(root, "ssh/config/ca", key).Want(c.want)
-		})
-	}
-}
-
 func TestTargetWithoutTheSealOfTheOldServerIsADifference(t *testing.T) {
 	p := newPair(t)
 	p.wantDifferences(p.plan())

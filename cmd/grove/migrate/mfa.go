@@ -41,7 +41,7 @@ func (s *identities) copyEnforcements() error {
 	return nil
 }
 
-// copyEnforcement keeps the methods and targets of an enforcement that Grove has. It adds targets
+// copyEnforcement keeps the methods and targets of an enforcement that Grove has. It adds new targets
 // even with KeepExisting, because the run may have copied new users that they select.
 func (s *identities) copyEnforcement(path string, method func() (string, error)) (o outcome, err error) {
 	old, present, err := s.readListed(path)
@@ -58,8 +58,8 @@ func (s *identities) copyEnforcement(path string, method func() (string, error))
 	all["identity_entity_ids"] = append(all["identity_entity_ids"], outsiders...)
 	for field, targets := range all {
 		have := present.texts(field)
-		if slices.ContainsFunc(targets, func(target string) bool { return !slices.Contains(have, target) }) {
-			body[field] = append(have, targets...)
+		if missing := s.missingTargets(path, field, targets, have); len(missing) > 0 {
+			body[field] = append(have, missing...)
 		}
 	}
 	if len(body) == 0 {
@@ -78,6 +78,20 @@ func (s *identities) copyEnforcement(path string, method func() (string, error))
 	}
 	_, err = s.call(s.New, http.MethodPost, path, nil, body) // enforcementAdvice covers the warnings
 	return o, err
+}
+
+// missingTargets returns the targets that a field of an enforcement lacks, but for those that were removed in Grove.
+func (s *identities) missingTargets(path, field string, targets, have []string) (missing []string) {
+	for _, target := range sortedSet(targets) {
+		name, isPresent := path+"/"+field+"/"+target, slices.Contains(have, target)
+		s.notePart(name, isPresent)
+		if s.staysDeleted(name) {
+			s.keep(path, field)
+		} else if !isPresent {
+			missing = append(missing, target)
+		}
+	}
+	return missing
 }
 
 // outsiders returns the IDs in Grove of the entities that an enforcement selects by a group at the old

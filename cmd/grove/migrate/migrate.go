@@ -2,9 +2,10 @@
 // proves the result.
 //
 // Contract: nothing is stored at the old server, and no object is deleted in Grove. A run compares
-// each object on both sides and writes the difference. Therefore a second run changes nothing, and a
-// run continues where a killed one has ended. Every field of the old server either reads back the same
-// from Grove, or the report names it. The only state of a migration is the inventory in Grove.
+// each object on both sides and writes the difference, unless Grove has changed or deleted the object since
+// an earlier run. Therefore a second run brings only the old server's changes, and a run continues where a
+// killed one has ended. Every field of the old server either reads back the same from Grove, or the report
+// names it. The only state of a migration is the inventory in Grove, with its fingerprints.
 //
 // A pass visits every object once. A dry run is one pass that writes nothing, and a verification is a
 // dry run for which every pending write is a difference. A real run verifies after it has written.
@@ -37,7 +38,9 @@ type Config struct {
 	DryRun bool
 	// Verify implies DryRun, and reports what a run would do as differences.
 	Verify bool
-	// KeepExisting leaves objects that Grove has, even if they differ, and those that were deleted there.
+	// Overwrite replaces the objects that Grove has changed, and brings back those that were deleted there.
+	Overwrite bool
+	// KeepExisting leaves all objects that Grove has, even those that only the old server has changed.
 	KeepExisting bool
 	// CopyUncertain lets KeepExisting create the objects that a killed run was just creating.
 	CopyUncertain bool
@@ -45,6 +48,8 @@ type Config struct {
 	Accept []DifferenceKind
 	// Progress, if set, is called after each object. The calls do not overlap.
 	Progress func(verb string, kind Kind, done, total int)
+
+	isRepeated bool // an earlier run has visited this namespace, or one above it
 }
 
 // outcome is what happens to an object. An object with several parts has their largest outcome.
@@ -85,12 +90,12 @@ type migration struct {
 	plugins      map[string]pluginMount                   // by path; see choosePlugin
 	policies     []string                                 // the paths of the policies to copy
 
-	countsMu sync.Mutex
-	counts   map[Kind]*Count
-	updates  []string
-	made     map[string]bool     // the objects that this pass has created, or would create
-	outdated map[string][]string // the fields that differ, by the objects that are being visited
-	standIns map[string]standIn  // by the names of the policies that are not copied; fixed after copyPolicies
+	countsMu  sync.Mutex
+	counts    map[Kind]*Count
+	updates   []string
+	made      map[string]bool                 // the objects that this pass has created, or would create
+	differing map[string][byBoth + 1][]string // the fields by author, of the objects that are being visited
+	standIns  map[string]standIn              // by the names of the policies that are not copied; fixed after copyPolicies
 }
 
 // phases lists the steps of a pass. Each phase is verified before the next one is copied. Logins become
@@ -155,7 +160,7 @@ func newPass(ctx context.Context, abort context.CancelCauseFunc, c Config, found
 	c.DryRun = c.DryRun || c.Verify
 	m := &migration{
 		Config: c, findings: found, ctx: ctx, abort: abort, cluster: inNamespace(c.New, ""),
-		accessors: map[string]string{}, counts: map[Kind]*Count{}, outdated: map[string][]string{},
+		accessors: map[string]string{}, counts: map[Kind]*Count{}, differing: map[string][byBoth + 1][]string{},
 		standIns: map[string]standIn{}, made: map[string]bool{}, ownText: func() string { return "" },
 		plugins: map[string]pluginMount{},
 	}
@@ -244,26 +249,16 @@ func (m *migration) inParallel(names []string, do func(name string)) {
 	running.Wait()
 }
 
-// mayUpdate reports whether the run replaces the named fields of an object that Grove has in another
-// form. It is false without any.
-func (m *migration) mayUpdate(name string, fields ...string) bool {
-	if len(fields) > 0 {
-		m.countsMu.Lock()
-		defer m.countsMu.Unlock()
-		m.outdated[name] = append(m.outdated[name], fields...)
-	}
-	return len(fields) > 0 && !m.KeepExisting
-}
-
 // record ends the visit of an object.
 func (m *migration) record(kind Kind, name string, o outcome, err error) {
 	m.countsMu.Lock()
 	defer m.countsMu.Unlock()
-	count, fields := m.counts[kind], strings.Join(sortedSet(m.outdated[name]), ", ")
-	delete(m.outdated, name)
+	count, differing := m.counts[kind], m.differing[name]
+	delete(m.differing, name)
+	fieldsBy := func(by author) string { return strings.Join(sortedSet(differing[by]), ", ") }
 	refusal, refused := errors.AsType[*objectError](err)
 	switch {
-	case refusal == errDeletedInGrove:
+	case refused && refusal.kind == Kept:
 		count.Unchanged++
 		m.fail(name, refusal)
 	case refused:
@@ -279,9 +274,12 @@ func (m *migration) record(kind Kind, name string, o outcome, err error) {
 	default:
 		count.Unchanged++
 	}
-	if m.KeepExisting && fields != "" {
-		m.differ(Kept, name, "-keep-existing leaves Grove's "+fields+".")
-		fields = ""
+	if fields := fieldsBy(byGrove); fields != "" {
+		m.differ(Kept, name, "Grove keeps its own "+fields+".")
+	}
+	if fields := fieldsBy(byBoth); fields != "" {
+		m.noteConflict(name, "Both servers have changed these objects, or no run has seen them equal. Grove keeps its own "+
+			fields+". Make the old server's changes in Grove, or replace all of Grove's with -overwrite.")
 	}
 	switch {
 	case !m.Verify || m.hasFailed(name):
@@ -289,6 +287,6 @@ func (m *migration) record(kind Kind, name string, o outcome, err error) {
 		m.differ(Missing, name, "Grove lacks these objects. Run grove migrate again.")
 	case o == updated:
 		m.differ(Outdated, name,
-			"The servers differ in "+cmp.Or(fields, "parts that Grove lacks")+". Run grove migrate again.")
+			"The servers differ in "+cmp.Or(fieldsBy(byOldServer), "parts that Grove lacks")+". Run grove migrate again.")
 	}
 }

@@ -395,11 +395,12 @@ func TestVerifyNamesWhatARunWouldChange(t *testing.T) {
 	p.Post(root, "sys/policies/acl/web", obj{"policy": `path "a/*" { capabilities = ["read", "update"] }`})
 	p.Post(root, "sys/policies/acl/own", obj{"policy": `path "b" { capabilities = ["read"] }`})
 	p.Post(root, "auth/token/roles/r", obj{"token_num_uses": 3, "token_bound_cidrs": "10.0.0.0/8"})
+	p.config.Overwrite = true
 	r := p.verify()
 	p.wantDifferences(r, "outdated sys/policies/acl/web", "outdated auth/token/roles/r")
 	wantMention(t, r, `capabilities on "a/*"`, "token_num_uses", "sys/policies/acl/own")
-	if r = p.run(func(c *migrate.Config) { c.KeepExisting = true }); len(r.Unaccepted()) > 0 {
-		t.Errorf("got the open kinds %q with KeepExisting, want none", r.Unaccepted())
+	if r = p.run(func(c *migrate.Config) { c.Overwrite = false }); len(r.Unaccepted()) > 0 {
+		t.Errorf("got the open kinds %q without Overwrite, want none", r.Unaccepted())
 	}
 	p.wantDifferences(r, "kept sys/policies/acl/web", "kept auth/token/roles/r")
 	p.copyExactly()
@@ -538,6 +539,7 @@ func TestAliasesKeepTheirIDsAndUsers(t *testing.T) {
 }
 
 func keepExisting(c *migrate.Config) { c.KeepExisting = true }
+func byDefault(*migrate.Config)      {}
 
 // newBobPair has bob with the password pw at both servers, and no entity.
 func newBobPair(t *testing.T) *pair {
@@ -596,7 +598,7 @@ func TestDisabledTwinStaysDisabled(t *testing.T) {
 	p.Get(root, entities+twin).Is("data.disabled", true).Is("data.merged_entity_ids", apitest.Arr{old})
 }
 
-func TestKeepExistingBringsNothingBack(t *testing.T) {
+func TestOnlyOverwriteBringsDeletedObjectsBack(t *testing.T) {
 	p := newSecretPair(t, 1)
 	p.old.CreateBob("people")
 	p.writeOld("sys/auth/jwt", obj{"type": "jwt"})
@@ -623,8 +625,8 @@ func TestKeepExistingBringsNothingBack(t *testing.T) {
 		p.Delete(root, path).Want(204)
 	}
 	p.writeOld("identity/group", obj{"name": "new", "member_entity_ids": []string{amy, bob}})
-	for range 2 {
-		p.wantDifferences(p.run(keepExisting), kept...)
+	for _, mode := range []func(*migrate.Config){keepExisting, byDefault, keepExisting, byDefault} {
+		p.wantDifferences(p.run(mode), kept...)
 		for _, path := range objects {
 			if r := p.Get(root, path); r.Status == 200 {
 				t.Errorf("%s is back, want it to stay deleted", path)
@@ -632,6 +634,7 @@ func TestKeepExistingBringsNothingBack(t *testing.T) {
 		}
 	}
 	p.Get(root, "identity/group/name/new").Is("data.member_entity_ids", apitest.Arr{bob})
+	p.config.Overwrite = true
 	p.copyExactly()
 	p.Get(root, "auth/people/users/bob").Want(200)
 }

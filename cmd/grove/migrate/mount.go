@@ -138,6 +138,13 @@ func (m *migration) copyMount(route string, old, present mount) (outcome, error)
 	if !m.oldIsGrove && old.pluginType() == catalog.Auth && (isPlugin || slices.Contains(caseSensitiveMethods, old.kind)) {
 		s[anyCaseField] = true
 	}
+	if old.path == tokenMount && m.isRepeated { // as in assumeDefaults
+		defaults, err := m.read(m.stage, route, nil)
+		if err != nil {
+			return 0, err
+		}
+		m.assume(old.path, mount{old.path, old.kind, defaults}.settings())
+	}
 	rehearse := m.rehearseMount
 	if isPlugin {
 		rehearse = m.rehearsePluginMount
@@ -153,7 +160,7 @@ func (m *migration) copyMount(route string, old, present mount) (outcome, error)
 		if plugin.version != "" {
 			body["plugin_version"] = plugin.version
 		}
-		return created, m.write(old.path, route, body)
+		return created, m.writeCopy(compare(old.path, want, nil), route, body)
 	}
 	have := present.settings()
 	m.checkMountFlags(old.path, want, have)
@@ -164,19 +171,16 @@ func (m *migration) copyMount(route string, old, present mount) (outcome, error)
 	if want = want.only(tunable...); strings.HasPrefix(old.path, "auth/") {
 		m.withholdChanges(old.path, want, have, tunable...)
 	}
-	if !m.mayUpdate(old.path, want.differences(have.only(tunable...))...) {
-		return unchanged, nil
-	}
 	body := tuneBody(old.path, want, have)
 	if want["type"] != have["type"] { // kv and generic; the callers refuse other pairs
 		body["listed_type"] = want["type"]
 	}
-	return updated, m.write(old.path, route+"/tune", body)
+	return m.copyCompared(compare(old.path, want, have.only(tunable...)), route+"/tune", body)
 }
 
 // checkMountFlags reports the differences that no write can mend.
 func (m *migration) checkMountFlags(path string, want, have object) {
-	const remedy = " Move Grove's mount away, and run the command again."
+	const remedy = " Move Grove's mount away, and run the command again with -overwrite."
 	fixed := append([]string{"force_no_cache"}, mountFlags...)
 	for _, key := range want.only(fixed...).without("type").differences(have.only(fixed...)) {
 		if key == anyCaseField {

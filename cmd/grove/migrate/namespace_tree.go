@@ -91,6 +91,7 @@ func (m *migration) copyChildren(ctx context.Context, c Config) (map[string]*Rep
 			continue
 		}
 		child, inside := path.Base(name), c
+		inside.isRepeated = m.isRepeated
 		inside.Old = inNamespace(c.Old, path.Join(c.Old.Namespace(), child))
 		inside.New = inNamespace(c.New, path.Join(c.New.Namespace(), child))
 		if c.Progress != nil {
@@ -147,4 +148,5 @@ func (r *Report) include(path string, child *Report) {
 	}
 	slices.SortStableFunc(r.Differences, func(a, b Difference) int { return strings.Compare(string(a.Kind), string(b.Kind)) })
 	maps.Copy(r.inventory, child.inventory)
+	maps.Copy(r.fingerprints, child.fingerprints)
 }

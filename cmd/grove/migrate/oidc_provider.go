@@ -177,7 +177,8 @@ func (m *migration) copyClient(path string) (outcome, error) {
 		return 0, unenforceable([]string{"authorization_code=false"})
 	}
 	for _, name := range old.texts("assignments") {
-		if m.hasFailed(assignmentFolder + name) { // Grove's assignment of that name may admit other people
+		// Grove's assignment of that name may admit other people.
+		if m.hasFailed(assignmentFolder+name) || (present == nil && m.hasConflict(assignmentFolder+name)) {
 			return 0, conflict("the assignment " + name + " is not copied")
 		}
 	}
@@ -200,6 +201,9 @@ func (m *migration) writeProviderEntry(folder, path string, old, present object)
 		return 0, unenforceable(restrictions)
 	}
 	m.checkFields(path, old, fields)
+	if err := m.assumeDefaults(path); err != nil {
+		return 0, err
+	}
 	shown, err := m.rehearse(path, path, old.pick(fields...).asWrite(nil))
 	if err != nil {
 		return 0, err

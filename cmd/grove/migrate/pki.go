@@ -172,6 +172,9 @@ func (p *pkiMount) copyIssuer(old pkiIssuer) (outcome, error) {
 			}
 			return p.post(p.New, old.path, present.path, want)
 		})
+		if err == nil {
+			err = p.saveCopy(compare(old.path, want, nil))
+		}
 	} else {
 		settings := present.without(issuerDescription...)
 		settings["manual_chain"] = present.object["manual_chain"]
@@ -210,7 +213,7 @@ func (p *pkiMount) isRevoked(c *x509.Certificate) (bool, error) {
 	return data.integer("revocation_time") != 0, err
 }
 
-// copyRevocations revokes in Grove what the old server has revoked, also with KeepExisting.
+// copyRevocations revokes in Grove what the old server has revoked, whatever Grove has changed.
 func (p *pkiMount) copyRevocations() error {
 	list, err := p.call(p.Old, http.MethodGet, p.path+"certs/revoked/", url.Values{"list": {"true"}}, nil)
 	switch {

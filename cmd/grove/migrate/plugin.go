@@ -215,12 +215,8 @@ func (m *migration) copyPluginObject(path string, old, present object) (outcome,
 		return m.copySettings(path, old, present, nil)
 	case present == nil && m.withholdsNewObjects():
 		return 0, m.refuseNewIssuer()
-	case present == nil:
-		return created, m.write(path, path, want.asWrite(nil))
-	case !m.mayUpdate(path, m.withholdEngineChanges(path, want, present).differences(present)...):
-		return unchanged, nil
 	}
-	return updated, m.write(path, path, want.asWrite(present))
+	return m.copyCompared(compare(path, m.withholdEngineChanges(path, want, present), present), path, want.asWrite(present))
 }
 
 // encode converts the fields of a write that the plugin takes as texts.

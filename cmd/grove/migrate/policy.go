@@ -86,6 +86,9 @@ func (m *migration) copyPolicy(path string, old, present object) (outcome, error
 		return 0, err
 	}
 	want := object{"policy": text, slashesField: slashes}
+	if err := m.assumeDefaults(path); err != nil {
+		return 0, err
+	}
 	if _, err := m.rehearse(path, path, want); err != nil {
 		return 0, err
 	}
@@ -94,18 +97,14 @@ func (m *migration) copyPolicy(path string, old, present object) (outcome, error
 		m.withholdChanges(path, want, present, slashesField)
 	}
 	m.noteText(path, text)
-	if present == nil {
-		return created, m.write(path, path, want)
+	c := compare(path, want, nil)
+	if present != nil {
+		c.present, c.derived = present.only("policy", slashesField), differentCapabilities(text, present.text("policy"))
 	}
-	fields := append(want.differences(present.only("policy", slashesField)),
-		differentCapabilities(text, present.text("policy"))...)
 	if present.flag("inactive_templates") {
-		fields = append(fields, "inactive_templates")
+		c.derived = append(c.derived, "inactive_templates")
 	}
-	if !m.mayUpdate(path, fields...) {
-		return unchanged, nil
-	}
-	return updated, m.write(path, path, want)
+	return m.copyCompared(c, path, want)
 }
 
 // checkPolicy returns why a policy cannot be copied. text is its text with Grove's accessors.

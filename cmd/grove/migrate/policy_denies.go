@@ -104,7 +104,8 @@ func denyRules(rules []policy.Rule) string {
 // denies the paths on which the new text restricts more.
 func (m *migration) withholdText(path, text string, present object) string {
 	before, after := rulesOf(present.text("policy")), rulesOf(text)
-	if text == present.text("policy") || present != nil && m.KeepExisting || !widens(before, after) ||
+	staysAsItIs := present != nil && (m.KeepExisting || m.changedInGrove(path, present.pick("policy")))
+	if text == present.text("policy") || staysAsItIs || !widens(before, after) ||
 		!m.withholds() || present == nil && !m.hasCopiedHolders() {
 		return text
 	}

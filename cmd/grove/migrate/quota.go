@@ -86,6 +86,9 @@ func (m *migration) copyQuotaConfig() (outcome, error) {
 	if old == nil || err != nil {
 		return unchanged, err
 	}
+	if err := m.assumeDefaults(quotaConfig); err != nil {
+		return 0, err
+	}
 	known := slices.Collect(maps.Keys(present))
 	m.checkFields(quotaConfig, old, known)
 	want := old.pick(known...).asWrite(nil)

@@ -40,7 +40,8 @@ type DifferenceKind string
 const (
 	Missing      DifferenceKind = "missing"       // Grove lacks an object that a run would copy
 	Outdated     DifferenceKind = "outdated"      // Grove has an object in a form that a run would replace
-	Kept         DifferenceKind = "kept"          // Config.KeepExisting leaves a change or a deletion in Grove
+	Kept         DifferenceKind = "kept"          // the run leaves a change or a deletion in Grove
+	Conflict     DifferenceKind = "conflict"      // both servers have changed an object, and Grove keeps its own
 	Deleted      DifferenceKind = "deleted"       // Grove has an object that was deleted at the old server
 	Capabilities DifferenceKind = "capabilities"  // the servers give one policy different meanings
 	UnknownField DifferenceKind = "unknown-field" // Grove has no place for a value
@@ -62,8 +63,8 @@ const (
 
 // DifferenceKinds lists all kinds.
 var DifferenceKinds = []DifferenceKind{
-	Missing, Outdated, Kept, Deleted, Capabilities, UnknownField, ChangedField, MountFlag, AliasCase, Warning,
-	Restriction, NotCopied, ServerTTL, OtherKey, LiveCertificates, Seal, Slashes, TemplatedDeny,
+	Missing, Outdated, Kept, Conflict, Deleted, Capabilities, UnknownField, ChangedField, MountFlag, AliasCase,
+	Warning, Restriction, NotCopied, ServerTTL, OtherKey, LiveCertificates, Seal, Slashes, TemplatedDeny,
 }
 
 // Count holds the outcomes for one kind of objects.
@@ -100,7 +101,7 @@ type Report struct {
 	Differences []Difference `json:"differences"`
 	Failures    []Finding    `json:"failures"` // a server has refused them, or they conflict
 
-	inventory inventoryChange
+	inventory, fingerprints inventoryChange
 }
 
 // Changes returns the number of created and updated objects.
@@ -128,6 +129,10 @@ type findings struct {
 	differences                               map[DifferenceKind]objectsByText
 	atOldServer, inGrove, onlyInGrove, failed map[string]bool // by object
 	texts                                     []string        // of the policies that come along; see textName
+	conflicts                                 map[string]bool // by object
+
+	fingerprints     map[string]fingerprint // by key
+	unsaved, written map[string]bool        // the keys that Grove lacks, and those whose objects the run has written
 }
 
 type objectsByText map[string][]string
@@ -137,7 +142,8 @@ func newFindings() *findings {
 		manual: objectsByText{}, advice: objectsByText{}, unchecked: objectsByText{}, failures: objectsByText{},
 		differences: map[DifferenceKind]objectsByText{},
 		atOldServer: map[string]bool{}, inGrove: map[string]bool{},
-		onlyInGrove: map[string]bool{}, failed: map[string]bool{},
+		onlyInGrove: map[string]bool{}, failed: map[string]bool{}, conflicts: map[string]bool{},
+		fingerprints: map[string]fingerprint{}, unsaved: map[string]bool{}, written: map[string]bool{},
 	}
 	for _, kind := range DifferenceKinds {
 		f.differences[kind] = objectsByText{}
@@ -177,12 +183,26 @@ func (f *findings) hasFailed(name string) bool {
 	return f.failed[name]
 }
 
+// noteConflict reports an object that both servers have changed.
+func (f *findings) noteConflict(name, text string) {
+	f.differ(Conflict, name, text)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.conflicts[name] = true
+}
+
+func (f *findings) hasConflict(name string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.conflicts[name]
+}
+
 func (m *migration) report() *Report {
 	own, change := m.compareInventory()
 	r := &Report{
 		DryRun: m.DryRun, Updates: sortedSet(m.updates), OnlyInGrove: own, inventory: m.withNamespace(change),
 		Manual: m.manual.sorted(), Advice: m.advice.sorted(), Unchecked: m.unchecked.sorted(),
-		Failures: m.failures.sorted(),
+		Failures: m.failures.sorted(), fingerprints: m.fingerprintChange(change),
 	}
 	if !m.inRoot() {
 		r.inventory[namespaceSourceFolder+m.source] = m.namespacePath()

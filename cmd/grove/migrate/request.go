@@ -198,11 +198,16 @@ func (m *migration) writeWithParts(name, path string, body object, parts ...stri
 // writeIfDifferent writes want for the named object, unless present agrees with it. present is nil
 // for a new object.
 func (m *migration) writeIfDifferent(name, path string, want, present object) (outcome, error) {
+	return m.copyCompared(comparison{name: name, key: path, want: want, present: present}, path, want)
+}
+
+// copyCompared writes body, if Grove lacks the object of a comparison or the run may update it.
+func (m *migration) copyCompared(c comparison, path string, body object) (outcome, error) {
 	switch {
-	case present == nil:
-		return created, m.write(name, path, want)
-	case !m.mayUpdate(name, want.differences(present)...):
+	case c.present == nil:
+		return created, m.writeCopy(c, path, body)
+	case !m.mayUpdate(c):
 		return unchanged, nil
 	}
-	return updated, m.write(name, path, want)
+	return updated, m.writeCopy(c, path, body)
 }

@@ -19,11 +19,15 @@ var (
 	metadataFields = []string{
 		"custom_metadata", "current_metadata_version", "oldest_version", "created_time", "updated_time",
 	}
-	versionFields = []string{"created_time", "deletion_time", "destroyed"}
+	// bookkeepingFields are those of the metadataFields that change with other writes.
+	bookkeepingFields = []string{"current_metadata_version", "oldest_version", "updated_time"}
+	versionFields     = []string{"created_time", "deletion_time", "destroyed"}
 )
 
 var errDiverged = conflict("the secret has versions in Grove that the old server lacks, and was left alone: " +
 	"compare both sides")
+
+var errWrittenInGrove = &objectError{kind: Kept, text: "These secrets have newer versions in Grove, and stay as they are."}
 
 // secret copies one secret of KV version 2, with the numbers, states and times of its versions.
 type secret struct {
@@ -81,18 +85,15 @@ func (s *secret) copy() (outcome, error) {
 		metadata["oldest_version"] = number(first)
 	}
 	earlier, later, err := s.pendingVersions()
+	if err == errDiverged && !s.Overwrite && s.fingerprintOf(name).matches(s.oldState(metadata)) {
+		err = errWrittenInGrove
+	}
 	if err != nil {
 		return 0, err
 	}
-	if present == nil {
-		return created, s.importVersions(metadata, later)
-	}
-	fields := metadata.differences(present)
-	if len(earlier) > 0 {
-		fields = append(fields, "versions")
-	}
-	if !s.mayUpdate(name, fields...) {
-		if earlier = nil; len(later) == 0 {
+	c := s.comparison(metadata, earlier, later)
+	if present != nil && !s.mayUpdate(c) {
+		if len(later) == 0 {
 			return unchanged, nil
 		}
 		maps.Copy(metadata, present.pick(kvSettings...))
@@ -100,8 +101,63 @@ func (s *secret) copy() (outcome, error) {
 		if later[0] == s.present.current()+1 {
 			metadata["oldest_version"] = present["oldest_version"]
 		}
+		return updated, s.importVersions(metadata, later)
 	}
-	return updated, s.importVersions(metadata, append(earlier, later...))
+	if err := s.importVersions(metadata, append(earlier, later...)); err != nil {
+		return 0, err
+	}
+	if present == nil {
+		return created, s.saveCopy(c)
+	}
+	return updated, s.saveCopy(c)
+}
+
+// versionField names the state of a version in a fingerprint.
+func versionField(n int64) string { return "version " + strconv.FormatInt(n, 10) }
+
+// versionState is empty for a version that can be read.
+func versionState(v object) string {
+	switch {
+	case v == nil:
+		return "missing"
+	case v.flag("destroyed"):
+		return "destroyed"
+	}
+	return v.text("deletion_time")
+}
+
+// oldState returns the fields of the old server's secret that a fingerprint has.
+func (s *secret) oldState(metadata object) object {
+	state := metadata.without(bookkeepingFields...)
+	state["current_version"] = s.old.object["current_version"]
+	for n := max(s.old.first(), s.old.current()-kv.MaxVersions); n <= s.old.current(); n++ {
+		state[versionField(n)] = versionState(s.oldVersion(n))
+	}
+	return state
+}
+
+// comparison leaves out the later versions, which come along whatever Grove has changed.
+func (s *secret) comparison(metadata object, earlier, later []int64) comparison {
+	c := comparison{name: s.path("metadata"), key: s.path("metadata"), want: s.oldState(metadata), isNeverWithheld: true}
+	if s.present.object == nil {
+		return c
+	}
+	c.present = maps.Clone(s.present.object)
+	if len(later) > 0 {
+		delete(c.present, "current_version")
+	}
+	for n := s.old.first(); n <= s.present.current(); n++ {
+		field := versionField(n)
+		c.present[field] = versionState(s.present.version(n))
+		if !slices.Contains(earlier, n) { // such as a deleted version that has arrived as a destroyed one
+			c.want[field] = c.present[field]
+		}
+	}
+	c.derived = metadata.pick(bookkeepingFields...).differences(c.present)
+	if len(earlier) > 0 {
+		c.derived = append(c.derived, "versions")
+	}
+	return c
 }
 
 // pendingVersions returns the versions to import, in an order that leaves no gap. later are those

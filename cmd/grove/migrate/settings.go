@@ -57,7 +57,7 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 		}
 		body := withOneTwin(settings).asWrite(nil)
 		maps.Copy(body, initial)
-		return created, m.write(path, writeRoute(path, settings), body)
+		return created, m.writeCopy(compare(path, want, nil), writeRoute(path, settings), body)
 	}
 	// A setting that only Grove has is left alone, because it may restrict something.
 	for key := range writableFields(present) {
@@ -68,14 +68,11 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 	}
 	m.checkValues(path, settings.pick("local_secret_ids"), present) // it cannot be changed
 	keys := slices.Collect(maps.Keys(settings.without("local_secret_ids")))
-	if !m.mayUpdate(path, want.only(keys...).differences(present.only(keys...))...) {
-		return unchanged, nil
-	}
 	body := withOneTwin(settings.pick(keys...)).asWrite(present)
 	if onlyDisallows(path, old) {
 		maps.Copy(body, allowOthers)
 	}
-	return updated, m.write(path, writeRoute(path, settings), body)
+	return m.copyCompared(compare(path, want.only(keys...), present.only(keys...)), writeRoute(path, settings), body)
 }
 
 // allowOthers makes Grove accept a role for which onlyDisallows holds, so that the copy keeps its meaning.

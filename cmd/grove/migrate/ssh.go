@@ -19,47 +19,10 @@ func (m *migration) copySSH(mountPath string) error {
 	if err != nil {
 		return err
 	}
-	if err := m.forbidReplacement(mountPath); err != nil {
-		return err
-	}
 	if err := m.copyEngineRoles(mountPath, ids, sshRefusals); err != nil {
 		return err
 	}
 	return m.copyZeroAddress(mountPath + "config/zeroaddress")
-}
-
-// forbidReplacement sets disable_replacement if the old server refuses a second write of config/ca. Tools
-// such as bank-vaults send one at each run. No run lifts the setting.
-func (m *migration) forbidReplacement(mountPath string) error {
-	const field = "disable_replacement"
-	path := mountPath + "config/issuers"
-	if refuses, err := m.refusesReplacement(path); err != nil || !refuses {
-		return err
-	}
-	present, err := m.readOptional(m.New, path)
-	if err != nil {
-		return err
-	}
-	if present = present.pick(field); !present.flag(field) {
-		present = nil // as in copyEngineConfig
-	}
-	m.notePart(path, present != nil)
-	m.copyEach(EngineEntries, []string{path}, func(string) (outcome, error) {
-		return m.writeIfDifferent(path, path, object{field: true}, present)
-	})
-	return nil
-}
-
-// refusesReplacement is true for Vault, and for an OpenBao that lacks the route config/issuers.
-func (m *migration) refusesReplacement(configPath string) (bool, error) {
-	if !m.oldIsGrove && !m.oldIsOpenBao {
-		return true, nil
-	}
-	config, err := m.read(m.Old, configPath, nil)
-	if isRefusal(err) { // the mount has no default issuer
-		return false, nil
-	}
-	return config.flag("disable_replacement") || m.oldIsOpenBao && config == nil, err
 }
 
 // copyZeroAddress copies the list of the roles that issue one-time passwords for any address.
@@ -78,7 +41,8 @@ func (m *migration) copyZeroAddress(path string) error {
 		if err := m.reportExcludedHosts(strings.TrimSuffix(path, "config/zeroaddress"), old.texts("roles")); err != nil {
 			return err
 		}
-		m.notePart(path, present != nil)
+		wasCleared := m.fingerprintOf(path) != nil && !m.changedInGrove(path, present.only("roles")) // by a run
+		m.notePart(path, present != nil || wasCleared)
 		m.copyEach(EngineEntries, []string{path}, func(string) (outcome, error) {
 			if m.withholds() && !isSubset(old.texts("roles"), present.texts("roles")) {
 				m.reportWithheld(path)
@@ -117,14 +81,17 @@ func (m *migration) reportExcludedHosts(mountPath string, names []string) error 
 
 // clearZeroAddress deletes the list, because a write refuses an empty one.
 func (m *migration) clearZeroAddress(path string, present object) (outcome, error) {
-	if isUnset(present["roles"]) || !m.mayUpdate(path, "roles") {
+	c := compare(path, object{"roles": nil}, present)
+	if present == nil || !m.mayUpdate(c) {
 		return unchanged, nil
 	}
 	if m.DryRun {
 		return updated, nil
 	}
-	_, err := m.call(m.New, http.MethodDelete, path, nil, nil)
-	return updated, err
+	if _, err := m.call(m.New, http.MethodDelete, path, nil, nil); err != nil {
+		return 0, err
+	}
+	return updated, m.saveCopy(c)
 }
 
 // sshIssuer is a key of an SSH authority.

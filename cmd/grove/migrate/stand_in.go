@@ -91,7 +91,10 @@ const checkOwnText = "Check that its text in Grove has the same restrictions, an
 // default would stop all tokens that Grove already has.
 func (m *migration) keepsOwnText(path string, present object) bool {
 	text := present.text("policy")
-	return present != nil && !strings.HasPrefix(text, standInHead) &&
+	if strings.HasPrefix(text, standInHead) { // an operator may have edited it
+		return m.changedInGrove(path, present.pick("policy"))
+	}
+	return present != nil &&
 		(!m.earlierTexts[textName(path, text)] || m.KeepExisting || path == policyFolder+policy.Default)
 }
 
@@ -114,8 +117,12 @@ func (m *migration) writeStandIn(path string, old object) (used bool, err error)
 	} else if present != nil {
 		o = updated
 	}
+	body := object{"policy": text, slashesField: old.flag(slashesField)}
 	if !m.DryRun { // the warnings of these rules are of no use
-		_, err = m.call(m.New, http.MethodPost, path, nil, object{"policy": text, slashesField: old.flag(slashesField)})
+		_, err = m.call(m.New, http.MethodPost, path, nil, body)
+	}
+	if err == nil {
+		err = m.saveCopy(compare(path, body, nil))
 	}
 	m.record(Policies, path+" (stand-in)", o, err)
 	return true, err

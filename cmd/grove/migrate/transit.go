@@ -64,13 +64,11 @@ func (m *migration) disableUpsert(path string) error {
 	if err != nil {
 		return err
 	}
-	if !present.flag("disable_upsert") {
-		present = nil // as in copyEngineConfig
-	}
+	want := object{"disable_upsert": true}
+	present = m.unlessDefault(path, present, object{"disable_upsert": false}, want)
 	m.note(path, upsertAdvice)
-	m.notePart(path, present != nil)
 	m.copyEach(EngineEntries, []string{path}, func(string) (outcome, error) {
-		return m.writeIfDifferent(path, path, object{"disable_upsert": true}, present)
+		return m.writeIfDifferent(path, path, want, present)
 	})
 	return nil
 }
@@ -110,7 +108,10 @@ func (k *transitKey) copy() (o outcome, err error) {
 		if _, err := k.export(k.Old); err != nil { // the proof needs it
 			return 0, err
 		}
-		return created, k.restore()
+		if err := k.restore(); err != nil {
+			return 0, err
+		}
+		return created, k.saveCopy(compare(k.path, k.old.pick(keyConfig...), nil))
 	}
 	return k.update()
 }
@@ -131,7 +132,7 @@ func (k *transitKey) rehearseKind() error {
 }
 
 // update adds the newer versions of the old server to Grove's key, and then copies its settings.
-// KeepExisting protects only the settings, because Grove needs every version to decrypt.
+// The versions come along even if Grove keeps its settings, because it needs every version to decrypt.
 func (k *transitKey) update() (outcome, error) {
 	if err := k.compareVersions(); err != nil {
 		return 0, err
@@ -145,19 +146,18 @@ func (k *transitKey) update() (outcome, error) {
 		if err := k.restore(); err != nil {
 			return 0, err
 		}
-		if want := k.allowedConfig(); k.mayUpdate(k.path, want.differences(k.present)...) {
-			return updated, k.write(k.path, k.path+"/config", want)
-		}
-		return updated, nil
+		_, err := k.copyConfig()
+		return updated, err
 	}
 	// No run trims a key, and compareVersions has dealt with "keys".
 	fixed := k.old.without(keyConfig...).without(keyHistory...).without("keys", "auto_rotate_period")
 	k.checkValues(k.path, fixed, k.present)
-	return k.writeIfDifferent(k.path, k.path+"/config", k.allowedConfig(), k.present)
+	return k.copyConfig()
 }
 
-func (k *transitKey) allowedConfig() object {
-	return k.withholdEngineChanges(k.path, k.old.pick(keyConfig...), k.present)
+func (k *transitKey) copyConfig() (outcome, error) {
+	want := k.withholdEngineChanges(k.path, k.old.pick(keyConfig...), k.present)
+	return k.copyCompared(compare(k.path, want, k.present), k.path+"/config", want)
 }
 
 // compareVersions fails unless the versions that both servers have in use are the same keys.
@@ -235,7 +235,7 @@ func (k *transitKey) restore() error {
 		settings := k.present.pick(keyConfig...) // update writes those of the old server, if it may
 		if k.present == nil {
 			settings = object{}
-		} else if k.KeepExisting {
+		} else if !k.Overwrite {
 			settings["allow_plaintext_backup"] = k.present.flag("allow_plaintext_backup")
 		}
 		settings["auto_rotate_period"] = time.Duration(k.present.integer("auto_rotate_period")) * time.Second

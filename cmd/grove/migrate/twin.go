@@ -110,5 +110,8 @@ func (s *identities) completeTwin(path string, old, twin object) (outcome, error
 	} else { // an operator or Terraform has made it, and knows its ID
 		s.differ(ChangedField, path, text)
 	}
+	if strings.HasPrefix(twin.text("name"), generatedNamePrefix) {
+		s.assume(entityFolder+twin.text("id"), twin.pick("name")) // as its login has made it
+	}
 	return s.completeEntity(path, old, twin)
 }

@@ -79,21 +79,24 @@ routes:
   - route: POST sys/grove/migration/inventory
     summary: Adds and removes names of the objects that an old server has had.
     description: With these names, `grove migrate` tells an object that was deleted at the old server
-      from one that was made in Grove. One request takes at most 4,096 names.
+      from one that was made in Grove. One request takes at most 4,096 names and fingerprints.
     parameters:
       names: The names, as the report of `grove migrate` has them. The value of each is its source,
         which is the accessor of the old server's token store, followed by ` uncopied` until a run has
         seen the object in Grove. An empty value removes the name.
+      fingerprints: Texts by which `grove migrate` tells which server has changed an object since its copy, by
+        names that the command chooses. Grove stores them encrypted. An empty value removes one.
     example: {names: {sys/policies/acl/web: auth_token_2f5a9c1e}}
 
   - route: GET sys/grove/migration/inventory
     summary: Lists the names of the objects that old servers have had.
     data:
       sources: (map of list of string) The sorted names, by their source.
+      fingerprints: (map of string) The fingerprints, by their names.
 
   - route: DELETE sys/grove/migration/inventory
     summary: Forgets the names of the objects that old servers have had.
-    description: The objects stay.
+    description: The objects stay. The fingerprints are deleted, so the next `grove migrate` is a first run.
 
   - route: POST sys/grove/migration/entity
     summary: Creates an entity with a given ID.
