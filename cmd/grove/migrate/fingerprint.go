@@ -163,11 +163,17 @@ func (m *migration) changedInGrove(key string, fields object) bool {
 }
 
 // writeCopy makes Grove's side of a comparison equal to the old server's. parts are as for writeWithParts.
+// A new object gets its fingerprint while it is still announced, so that a killed run leaves one of both.
 func (m *migration) writeCopy(c comparison, path string, body object, parts ...string) error {
-	if err := m.writeWithParts(c.name, path, body, parts...); err != nil {
-		return err
-	}
-	return m.saveCopy(c)
+	return m.recordCreation(append(parts, c.name), func() error {
+		if m.DryRun {
+			return nil
+		}
+		if err := m.post(m.New, c.name, path, body); err != nil {
+			return err
+		}
+		return m.saveCopy(c)
+	})
 }
 
 // saveCopy stores the fingerprint of a write at once, because the run may be killed.

@@ -190,7 +190,7 @@ func (m *migration) readInventory() error {
 			m.inventory[name] = source == m.source
 		}
 	}
-	m.isRepeated = m.isRepeated || len(m.inventory) > 0
+	m.isRepeated = m.isRepeated || slices.Contains(slices.Collect(maps.Values(m.inventory)), true)
 	m.loadFingerprints(data.object(fingerprintsField))
 	return nil
 }

@@ -49,7 +49,7 @@ type Config struct {
 	// Progress, if set, is called after each object. The calls do not overlap.
 	Progress func(verb string, kind Kind, done, total int)
 
-	isRepeated bool // an earlier run has visited this namespace, or one above it
+	isRepeated bool // an earlier run may have seen this namespace in Grove
 }
 
 // outcome is what happens to an object. An object with several parts has their largest outcome.

@@ -91,7 +91,7 @@ func (m *migration) copyChildren(ctx context.Context, c Config) (map[string]*Rep
 			continue
 		}
 		child, inside := path.Base(name), c
-		inside.isRepeated = m.isRepeated
+		inside.isRepeated = m.isRepeated && !m.made[name]
 		inside.Old = inNamespace(c.Old, path.Join(c.Old.Namespace(), child))
 		inside.New = inNamespace(c.New, path.Join(c.New.Namespace(), child))
 		if c.Progress != nil {
