@@ -76,6 +76,8 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&core.CreateToken{Token: token.Record{Login: token.Login{Origin: "o"}}}, "\x15\xa1\x18\x30\x61o"},
 		{&core.CreateToken{Token: token.Record{Login: token.Login{NamedOnly: true}}}, "\x15\xa1\x18\x31\xf5"},
 		{&core.Transact{Renew: &core.Renewal{Data: "d"}}, "\x08\x61d"},
+		{&core.DisableMount{Request: "r"}, "\x03\x61r"},
+		{&core.DeleteNamespace{Request: "r"}, "\x04\x61r"},
 		{&leases.RenewLease{Last: true}, "\x05\xf5"},
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{Lockout: mount.Lockout{ByDefault: true}}}}, "\x06\xa1\x05\xf5"},
 		{&leases.ChangeCertificates{Origin: "o"}, "\x18\x1e\x61o"},

@@ -524,6 +524,8 @@ var workCases = append(slices.Concat(mfaWorkCases(), ticketWorkCases()), []workC
 	}},
 	{recovery.KindReturnNamespace, func(*largeState) core.Command { return fsmtest.ReturnedNamespace(fsmtest.NamespaceID(2)) }},
 	{recovery.KindOpenNamespace, func(*largeState) core.Command { return &recovery.OpenNamespace{ID: fsmtest.NamespaceID(2)} }},
+	{undo.KindReturnRetained, func(c *largeState) core.Command { return &undo.ReturnRetained{Request: c.retain("returned")} }},
+	{recovery.KindEraseRetained, func(c *largeState) core.Command { return &recovery.EraseRetained{Request: c.retain("erased")} }},
 	{recovery.KindReturnGroups, func(*largeState) core.Command {
 		return &recovery.ReturnGroups{Mount: "staged", Stage: recovery.Digest{1}, First: true}
 	}},
@@ -688,6 +690,17 @@ func TestEveryCommandHasABound(t *testing.T) {
 	if n := c.M.Tokens.Count(c.At); n > 10 {
 		t.Errorf("%d tokens live at the end, want those of the last commands", n)
 	}
+}
+
+// retain disables a new mount with many keys, and returns the ID of that request.
+func (c *largeState) retain(name string) string {
+	mt := mount.Mount{Path: name + "/", Type: "ssh", UUID: name, Accessor: name}
+	c.ApplyEntry(&core.EnableMount{Mount: mt})
+	for _, key := range fsmtest.Numbered(storage.KeptPrefix+"issuer/", 5000) {
+		c.ApplyEntry(c.Transaction(mt, fsmtest.Put(key, "{}")))
+	}
+	c.ApplyEntry(&core.DisableMount{Path: mt.Path, Request: name})
+	return name
 }
 
 // mfaWorkCases returns the cases of TestEveryCommandHasABound.

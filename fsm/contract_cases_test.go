@@ -149,6 +149,14 @@ func (s *contractTable) addTickets(t *testing.T) {
 	spends(ask, approve, &CollectAccess{Caller: amy, Request: "r", Approvals: []token.Accessor{"ok"}, Hash: s.hash("c"), Accessor: "c"})
 }
 
+func (s *contractTable) addRetained(enable *EnableMount) {
+	issuer := s.step(enable.Mount, Write{Kind: WritePut, Key: storage.KeptPrefix + "issuer/a", Value: s.bytes})
+	issuer.Caller.Epoch++ // that of the new mount
+	disable := &DisableMount{Path: enable.Mount.Path, Request: "r"}
+	s.changes("retained_mounts", enable, &issuer, disable, &EraseRetained{Request: "r"})
+	s.add(effectGivesAgain, "mounts", enable, &issuer, disable, &ReturnRetained{Request: "r"}).exception = exceptKeptKeys
+}
+
 func (s *contractTable) addUndo(t *testing.T) {
 	const back namespace.ID = "00000000000000ff"
 	returned := &recovery.ReturnNamespace{
@@ -426,6 +434,7 @@ func (s *contractTable) addMounts() {
 	s.changes("mounts", stage, &ReturnMount{Enable: enable, Stage: stage.Digest})
 	s.add(effectGivesAgain, "mounts", &enable, &DisableMount{Path: "pki/"}, stage, &ReturnMount{Enable: enable, Stage: stage.Digest}).prepared = 1
 	s.takes("mounts", &enable, &DisableMount{Path: "pki/"})
+	s.addRetained(&enable)
 	s.takes("tokens", s.create("a", ""), &MoveMount{From: "auth/u/", To: "auth/v/"})
 
 	put, remove := s.role(s.db)

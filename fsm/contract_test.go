@@ -71,6 +71,8 @@ var (
 	exceptLatest = []contractWay{wayAtPrimary, wayRecovery}
 	// Some effects of a command are protections, which a Merger keeps whatever the fate of the others is.
 	exceptProtection = []contractWay{waySnapshot, wayMoment, wayUndo}
+	// Every restore keeps a present mount with keys.
+	exceptKeptKeys = []contractWay{wayUndo}
 	// A Merger keeps a switch on, but never off.
 	exceptSwitchedOff = []contractWay{waySnapshot, wayMoment, wayUndo}
 	// A hook ends the leases that have ended in the history, by whichever command: their resources are gone.
@@ -104,7 +106,7 @@ func contractFate(t *testing.T, m *core.Machine, c Command) core.Fate {
 // holds derives from the declarations whether the effect is still there after each way back.
 func (c contractCase) holds(fate core.Fate, side core.Side) map[contractWay]bool {
 	if c.effect == effectGivesAgain { // the other ways do not repeat the removal
-		return map[contractWay]bool{wayMoment: true, wayUndo: false}
+		return map[contractWay]bool{wayMoment: true, wayUndo: slices.Contains(c.exception, wayUndo)}
 	}
 	present, takes := fate == core.FromPresent, c.effect != effectChanges
 	repeated := takes && (fate == core.Repeated || fate == core.TokensHold && strings.HasPrefix(c.probe, "token"))

@@ -5,6 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // The types of an undo.
@@ -29,6 +30,9 @@ const IdentityUndoVersion = core.IdentityUndoVersion
 // UndoChildToken is the UndoGroup.Kind of the descendants of a token that was revoked alone.
 const UndoChildToken = restore.ChildToken
 
+// UndoAwayUnknown is the UndoGroup.Reason of the things about which the log tells too little.
+const UndoAwayUnknown = restore.AwayUnknown
+
 // The targets of a RecordMiss.
 const (
 	MissedPath        = recovery.MissedPath
@@ -47,3 +51,23 @@ func NewUndo(history *Machine, ask UndoRequest, undone []string) (*Undo, error) 
 
 // UndoneRequests returns the IDs of the last undone requests. They must not be modified.
 func (m *Machine) UndoneRequests() []string { return *undo.Undone(m.core) }
+
+// The types of the mounts that an undo brings back without an archive.
+type (
+	Retained        = recovery.FrozenRetained
+	RetainedRequest = recovery.RetainedRequest
+	RetainedReturn  = recovery.RetainedReturn
+	ReturnRetained  = undo.ReturnRetained
+	EraseRetained   = recovery.EraseRetained
+)
+
+// A disabled mount with protected keys is retained for RetentionTime, from the cluster version RetentionVersion on.
+const (
+	RetentionVersion = core.RetentionVersion
+	RetentionTime    = core.RetentionTime
+)
+
+// NextRetentionDeadline returns the time at which the next retained mount is erased, 0 if there is none.
+func (m *Machine) NextRetentionDeadline() token.Instant {
+	return recovery.RetainedOf(m.core).NextDeadline()
+}

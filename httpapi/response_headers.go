@@ -40,8 +40,8 @@ func writeUndoHeaders(w http.ResponseWriter, rq *request.Context) {
 	if state != "" {
 		w.Header().Set(wire.UndoHeader, string(state))
 	}
-	inArchive := state != "" && state != wire.UndoNoArchive
-	if inArchive || rq.Undo().IsArchivedRevocation() {
+	hasID := state != "" && state != wire.UndoNoArchive
+	if hasID || rq.Undo().IsArchivedRevocation() {
 		w.Header().Set(wire.RequestIDHeader, rq.ID())
 	}
 }

@@ -432,6 +432,7 @@ var accesses = []access{
 	{"GET sys/grove/tokens/ACCESSOR/leases", ``, 403, 403, 403},
 	{"GET sys/grove/tokens/ACCESSOR/usage", ``, 403, 403, 403},
 	{"POST sys/grove/undo/x", `{}`, 403, 403, 403},
+	{"DELETE sys/grove/undo/x", ``, 403, 403, 403},
 	{"GET sys/grove/undo", ``, 403, 403, 403},
 	{"GET sys/grove/usage", ``, 403, 200, 200},
 	{"POST sys/grove/key-import/r", ``, 403, 403, 403},

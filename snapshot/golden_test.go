@@ -109,6 +109,7 @@ func writeFixtures(t *testing.T) {
 		"archive":         sampleArchive(t),
 		"incidents":       sampleIncidents(t),
 		"name-history":    sampleNameHistory(t),
+		"retained":        sampleRetained(t),
 		"stages":          sampleStages(t),
 		"customers":       sampleCustomers(t),
 		"foreign-keys":    sampleForeignKeys(t),

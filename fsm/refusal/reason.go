@@ -576,6 +576,15 @@ const (
 	ConsentShareExceeded    Reason = 2240
 )
 
+// The reasons of retained mounts.
+const (
+	RetentionUnsupported Reason = 2340
+	NothingRetained      Reason = 2341
+	RetainedPathTaken    Reason = 2342
+	RetainedHomeMissing  Reason = 2343
+	RetainedHomeIsBack   Reason = 2344
+)
+
 // The reasons of changes that would take a token out of a lock.
 const (
 	JoinEscapesLock     Reason = 2300

@@ -476,6 +476,14 @@ var texts = map[Reason]string{
 	StageExceedsBudget:   "the content does not fit into the memory budget: raise the budget, and try again",
 	OwnerNotReturned:     "the object to which these entries belong has not returned",
 	InvalidRecovery:      "the content of the recovered object is invalid",
+	RetentionUnsupported: "retained mounts need cluster version %d",
+	NothingRetained: "nothing of that request is retained: it has ended no protected key or issuer, is older than " +
+		"seven days, or was undone or erased. `grove undo -retained` lists what is retained",
+	RetainedPathTaken: "the path %q is taken by now, and nothing was done: free it, or name another one with " +
+		"`grove undo -to=PATH`",
+	RetainedHomeMissing: "the namespace %q was deleted since, or is not fully back: undo its deletion first, " +
+		"which `grove undo` lists",
+	RetainedHomeIsBack: "the namespace is back already, so its mounts return at their former paths: omit to",
 	MountStillEnding: "the leases or certificates of the disabled mount are still being revoked: " +
 		"try again when sys/grove/revocations no longer lists them",
 

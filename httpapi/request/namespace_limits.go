@@ -54,7 +54,11 @@ func (n *Node) namespaceLimitError(r *fsm.Result) error {
 	if r.FullNamespace() == "" {
 		return nil
 	}
-	return n.overLimit(limitOfReason[r.Refusal.Reason], 0, r.Refusal.Error())
+	limit, message := limitOfReason[r.Refusal.Reason], r.Refusal.Error()
+	if limit == MemoryLimit {
+		message += n.adviseOfRetained(r.FullNamespace())
+	}
+	return n.overLimit(limit, 0, message)
 }
 
 // namespaceGainsRoom reports whether r is a refusal by the limit of a namespace, and that namespace

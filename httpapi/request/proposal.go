@@ -196,6 +196,7 @@ func (p *proposal) replicateWithinBudget() (fsm.Result, error) {
 	rq.Node.ownWrites.note(r.Index, rq.rareWrite)
 	if err == nil && r.OverBudget() {
 		rq.Node.memoryRefusals.Add(1)
+		r.Message += rq.Node.adviseOfRetained("")
 	}
 	return r, err
 }

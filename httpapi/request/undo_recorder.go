@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -59,6 +60,8 @@ func (u UndoRecorder) decideOffer(c fsm.Command, d destruction, r *fsm.Result) {
 	}
 	switch {
 	case revokes && r.Count == 0:
+	case d.subject == fsm.EndsMount && r.Granted > 0:
+		u.offer = wire.UndoAvailable
 	case inJournal:
 		u.offer = UndoStateOf(d.subject)
 	case d.subject != fsm.EndsCaller && d.subject != fsm.EndsRuleVersion && !rq.Node.Archives():
@@ -70,10 +73,33 @@ func (u UndoRecorder) decideOffer(c fsm.Command, d destruction, r *fsm.Result) {
 func (u UndoRecorder) OfferAgain() {
 	rq := u.rq
 	var journal fsm.Journal
-	rq.Node.cluster().View(func(v fsm.ClusterView) { journal = v.Journal() })
+	var retained fsm.Retained
+	rq.Node.cluster().View(func(v fsm.ClusterView) { journal, retained = v.Journal(), v.Retained() })
 	if e, ok := journal.Find(rq.ID()); ok {
 		u.offer = UndoStateOf(e.Note.Subject)
+	} else if rq.Op == acl.Delete && retained.Has(rq.ID(), rq.State.Now) {
+		u.offer = wire.UndoAvailable
 	}
+}
+
+// RetentionID returns the ID under which the cluster retains the protected keys that the request ends. It is
+// "" while a node of an earlier release may run.
+func (u UndoRecorder) RetentionID() string {
+	if !u.rq.Node.SupportsVersion(fsm.RetentionVersion) {
+		return ""
+	}
+	return u.rq.ID()
+}
+
+// adviseOfRetained returns a further remedy for a lack of memory in the namespace with that path, or "".
+func (n *Node) adviseOfRetained(path string) string {
+	var retained fsm.Retained
+	n.cluster().View(func(v fsm.ClusterView) { retained = v.Retained() })
+	if !retained.HasBelow(path) {
+		return ""
+	}
+	return ". Disabled mounts with keys count for seven days: an administrator of the cluster lists them with " +
+		"`grove undo -retained`, and frees their memory with `grove undo -erase ID`"
 }
 
 // maxNotedText is the length to which a text is cut before its tokens are masked, to bound that work.

@@ -45,6 +45,9 @@ type DestructiveRequest struct {
 	Secrets    uint64         `json:"secrets"`
 	Undo       UndoState      `json:"undo"`
 	UndoneTime *time.Time     `json:"undone_time"`
+	// RetainedUntil and RetainedBytes are set while the state retains mounts of the request.
+	RetainedUntil *time.Time `json:"retained_until,omitempty"`
+	RetainedBytes int        `json:"retained_bytes,omitempty"`
 }
 
 // Ended returns the numbers of tokens and secrets in words, or "" if both are zero.

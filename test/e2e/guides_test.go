@@ -61,7 +61,7 @@ func TestGuides(t *testing.T) {
 // TestGuidesForAdministrators runs guides for emergencies without a root token, which production does not keep.
 func TestGuidesForAdministrators(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"docs/undo.md", "docs/incident-report.md"} {
+	for _, name := range []string{"docs/undo.md", "docs/retained-mounts.md", "docs/incident-report.md"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, files := start(t, 1), t.TempDir()

@@ -48,7 +48,7 @@ func New(cfg Config) *Expirer { return &Expirer{cfg: cfg} }
 
 // agenda describes the entries that the leader has to propose. A deadline of 0 means none.
 type agenda struct {
-	token, lease, lock, certificate, policy token.Instant // the next deadline of each kind
+	token, lease, lock, certificate, policy, retention token.Instant // the next deadline of each kind
 
 	stamp          token.Instant // when an entry is due; see clustertime.Clock.StampInterval
 	reclaimPending bool
@@ -58,7 +58,7 @@ type agenda struct {
 // timeUntilFirst returns the time until the first deadline of any kind.
 func (a agenda) timeUntilFirst(now token.Instant) time.Duration {
 	wait := timeUntil(a.token, now)
-	for _, deadline := range [...]token.Instant{a.lease, a.lock, a.certificate, a.policy, a.stamp} {
+	for _, deadline := range [...]token.Instant{a.lease, a.lock, a.certificate, a.policy, a.retention, a.stamp} {
 		wait = min(wait, timeUntil(deadline, now))
 	}
 	return wait
@@ -73,6 +73,7 @@ func (e *Expirer) readAgenda(clock clustertime.Clock) (a agenda) {
 			lock:           m.Tokens().NextLockDeadline(),
 			certificate:    m.Certificates().NextDeadline(),
 			policy:         m.Rules().NextDeadline(),
+			retention:      m.NextRetentionDeadline(),
 			hasCalendar:    m.ClusterVersion() >= fsm.CalendarVersion,
 		}
 		if interval := clock.StampInterval(); interval > 0 {

@@ -128,7 +128,7 @@ func (s *session) dependents(of authorityChange) string {
 
 func (s *session) askAboutAuthority(change authorityChange, dependents string) error {
 	s.warn("This concerns a certificate authority of %s/. %s", change.mount, dependents)
-	s.warn("A revocation is final. Without an archive, there is no undo of a deletion either.")
+	s.warn("A revocation is final. Without an archive, so is a deletion, unless it takes the whole mount.")
 	if !s.confirm(change.verb + " the certificate authority?") {
 		return errors.New("nothing was changed: a script skips this question with -non-interactive")
 	}

@@ -75,7 +75,8 @@ var descriptions = map[string]string{
 		"and whether the node that answers has their binaries.",
 
 	"secrets disable": "Disable a secrets engine. A KV mount loses all its secrets. " +
-		"A transit mount loses its keys, so that nothing decrypts their ciphertexts. " +
+		"`grove undo` brings back a mount with protected keys or issuers for seven days. After that, " +
+		"a transit mount loses its keys, so that nothing decrypts their ciphertexts. " +
 		"A PKI or SSH mount loses the keys of its CAs and serves no revocation lists. " +
 		"The leases of a lease engine end at once, and their resources are removed in the background.",
 	"secrets enable": "Enable a secrets engine. TYPE is, for example, kv-v2 to store secrets, " +
@@ -89,7 +90,8 @@ var descriptions = map[string]string{
 	"undo": "Without an argument, list the recent destructive requests. With the ID of one, bring back what it has " +
 		"ended, and change nothing else. A thing stays away if it has expired, if anything since would have ended it " +
 		"too, or if its name is taken. At a terminal, the command shows its plan and asks once. " +
-		"It needs an archive, and is safe to repeat. " +
+		"It is safe to repeat. It needs an archive, except for a disabled mount with protected keys or issuers and the " +
+		"deleted namespace around it, which Grove retains for seven days. " +
 		"The exit code is 2 if nothing could return, or if a thing is refused or uncertain.",
 
 	"incident show": "Show the tokens, secret IDs, certificates and leases that descend from a source, also through " +

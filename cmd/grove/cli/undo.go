@@ -31,39 +31,66 @@ const (
 
 var requestIDForm = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
+// undoFlags describe the undo of one request.
+type undoFlags struct {
+	dryRun, yes bool
+	to          string
+}
+
 func newUndo(env *process.Env) *cobra.Command {
 	var list undoListFlags
-	var dryRun, yes bool
+	var f undoFlags
+	var erase bool
 	c := clientCommand(env, "undo [ID]", "List the recent destructive requests, or undo one", cobra.MaximumNArgs(1),
 		func(s *session, args []string) error {
 			switch {
-			case len(args) == 0 && (dryRun || yes):
-				return errors.New("-dry-run and -yes need the ID of a request: `grove undo` lists them")
+			case len(args) == 0 && (f != undoFlags{} || erase):
+				return errors.New("-dry-run, -yes, -to and -erase need the ID of a request: `grove undo` lists them")
 			case len(args) == 0:
 				return list.print(s)
-			case s.flags.Changed("search") || s.flags.Changed("limit"):
-				return errors.New("-search and -limit belong to the list: an undo always takes the whole request")
+			case s.flags.Changed("search") || s.flags.Changed("limit") || list.retained:
+				return errors.New("-search, -limit and -retained belong to the list: an undo always takes the whole request")
+			case erase && (f.dryRun || f.to != ""):
+				return errors.New("-erase brings nothing back, so it takes neither -dry-run nor -to")
 			}
-			return s.undoRequest(strings.ToLower(strings.TrimSpace(args[0])), dryRun, yes)
+			id := strings.ToLower(strings.TrimSpace(args[0]))
+			if !requestIDForm.MatchString(id) { // the error omits the argument, which may be a token
+				return errors.New("want the ID of a request, such as 3f2b8c1e-7a4d-4e9b-b0c6-5d1f2a3e4b5c: `grove undo` lists them")
+			}
+			if erase {
+				return s.eraseRetained(id, f.yes)
+			}
+			return s.undoRequest(id, f)
 		})
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would return, but change nothing")
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask at a terminal")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would return, but change nothing")
+	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask at a terminal")
+	c.Flags().StringVar(&f.to, "to", "", "bring a retained mount back at this path of its namespace, or a retained namespace under this name")
+	c.Flags().BoolVar(&erase, "erase", false, "erase the retained mounts of the request now, instead of bringing them back")
+	c.Flags().BoolVar(&list.retained, "retained", false, "list only the requests whose mounts are retained")
 	c.Flags().StringVar(&list.search, "search", "", "list only the requests whose ID, caller or action has this text")
 	c.Flags().IntVar(&list.limit, "limit", 20, "list at most this many requests, up to 1000")
 	return c
 }
 
-func (s *session) undoRequest(id string, dryRun, yes bool) error {
-	if !requestIDForm.MatchString(id) { // the error omits the argument, which may be a token
-		return errors.New("want the ID of a request, such as 3f2b8c1e-7a4d-4e9b-b0c6-5d1f2a3e4b5c: `grove undo` lists them")
+func (s *session) eraseRetained(id string, yes bool) error {
+	asks := !yes && s.canConfirm() && !s.client.PrintsOnly()
+	if asks && !s.confirm("Erase the keys and secrets that are retained of this request?") {
+		return errors.New("nothing was erased")
 	}
+	if _, err := s.delete("erasing the retained mounts", undoPath+"/"+id, nil); err != nil {
+		return err
+	}
+	return s.printLine("Success! Erased the retained mounts of the request %s", id)
+}
+
+func (s *session) undoRequest(id string, f undoFlags) error {
 	s.client.ExtendDefaultTimeout(fsm.ReplayTimeout)
-	if !dryRun && !yes && s.canConfirm() && !s.client.PrintsOnly() {
-		if err := s.confirmUndo(id); err != nil {
+	if !f.dryRun && !f.yes && s.canConfirm() && !s.client.PrintsOnly() {
+		if err := s.confirmUndo(id, f.to); err != nil {
 			return err
 		}
 	}
-	a, report, err := s.sendUndo(id, dryRun)
+	a, report, err := s.sendUndo(id, f)
 	if err != nil {
 		return err
 	}
@@ -72,7 +99,7 @@ func (s *session) undoRequest(id string, dryRun, yes bool) error {
 	} else {
 		err = s.print.Response(a)
 	}
-	if text := report.Shortfall(); err == nil && text != "" && !dryRun {
+	if text := report.Shortfall(); err == nil && text != "" && !f.dryRun {
 		return process.Exit(2, errors.New(text))
 	}
 	return err
@@ -80,10 +107,10 @@ func (s *session) undoRequest(id string, dryRun, yes bool) error {
 
 // confirmUndo shows the plan and asks. It does so even if nothing would return, because an undone
 // revocation no longer limits the undo of an earlier one.
-func (s *session) confirmUndo(id string) error {
+func (s *session) confirmUndo(id, to string) error {
 	preview := *s
 	preview.client = s.client.ForPreparation()
-	_, plan, err := preview.sendUndo(id, true)
+	_, plan, err := preview.sendUndo(id, undoFlags{dryRun: true, to: to})
 	if err != nil {
 		return err
 	}
@@ -95,10 +122,14 @@ func (s *session) confirmUndo(id string) error {
 
 // sendUndo repeats an undo only while a node refuses it without effect. A node that stops answering may have died
 // of the undo, and a load balancer would take the repeat to the next one.
-func (s *session) sendUndo(id string, dryRun bool) (*client.Response, *wire.UndoReport, error) {
+func (s *session) sendUndo(id string, f undoFlags) (*client.Response, *wire.UndoReport, error) {
+	body := map[string]any{"dry_run": f.dryRun}
+	if f.to != "" {
+		body["to"] = f.to
+	}
 	var giveUp time.Time
 	for {
-		a, err := s.post("undoing the request", undoPath+"/"+id, map[string]any{"dry_run": dryRun})
+		a, err := s.post("undoing the request", undoPath+"/"+id, body)
 		refusal, answered := errors.AsType[*client.APIError](err)
 		switch {
 		case err == nil:
@@ -135,7 +166,10 @@ func isInterruption(err error) bool {
 
 // formatUndo returns a report or a plan for people.
 func formatUndo(r *wire.UndoReport) string {
-	lines := []string{fmt.Sprintf("Request %s of %s", r.Request, r.Time.UTC().Format(time.RFC3339))}
+	lines := []string{"Request " + r.Request}
+	if !r.Time.IsZero() {
+		lines[0] += " of " + r.Time.UTC().Format(time.RFC3339)
+	}
 	rows := r.Rows(undoNames)
 	for _, row := range rows[:min(len(rows), undoRows)] {
 		names := output.Truncate(strings.Join(row.Names, ", "), 100)

@@ -14,17 +14,21 @@ import (
 
 // undoListFlags select among the recent destructive requests.
 type undoListFlags struct {
-	search string
-	limit  int
+	search   string
+	limit    int
+	retained bool
 }
 
 func (f *undoListFlags) print(s *session) error {
-	a, err := s.getWithQuery("listing the destructive requests", undoPath,
-		url.Values{"search": {f.search}, "limit": {strconv.Itoa(f.limit)}})
+	query := url.Values{"search": {f.search}, "limit": {strconv.Itoa(f.limit)}}
+	if f.retained {
+		query.Set("retained", "true")
+	}
+	a, err := s.getWithQuery("listing the destructive requests", undoPath, query)
 	if err != nil {
 		return err
 	}
-	if a.Data()["archive"] == false {
+	if isEmpty := fmt.Sprint(a.Data()["total"]) == "0"; isEmpty && a.Data()["archive"] == false && !f.retained {
 		return process.Exit(2, errors.New("there is no undo, because this cluster has no archive: "+
 			"an operator starts one for later requests with `grove operator archive enable`"))
 	}
@@ -36,7 +40,15 @@ func (f *undoListFlags) print(s *session) error {
 		if len(list.Requests) < list.Total {
 			advice += fmt.Sprintf(" These are %d of %d; -search and -limit show others.", len(list.Requests), list.Total)
 		}
-		return s.print.Lines(append(undoTable(list.Requests), output.Line{}, output.Line{Text: advice})...)
+		if !list.Archive {
+			advice += " Without an archive, only disabled mounts with keys and their namespaces can return."
+		}
+		table := undoTable(list.Requests)
+		if f.retained || !list.Archive {
+			table = retainedTable(list.Requests)
+			advice += " `grove undo -erase ID` erases them early."
+		}
+		return s.print.Lines(append(table, output.Line{}, output.Line{Text: advice})...)
 	})
 }
 
@@ -49,4 +61,18 @@ func undoTable(requests []wire.DestructiveRequest) []output.Line {
 		})
 	}
 	return output.FitTable(0, []string{"ID", "Time", "Caller", "Ended", "Undo", "Action"}, rows)
+}
+
+func retainedTable(requests []wire.DestructiveRequest) []output.Line {
+	var rows [][]string
+	for _, r := range requests {
+		if r.RetainedUntil == nil { // a server of an earlier release ignores the parameter
+			continue
+		}
+		rows = append(rows, []string{
+			r.ID, r.Time.UTC().Format(time.RFC3339), output.Truncate(r.CallerName, 20),
+			r.RetainedUntil.UTC().Format(time.RFC3339), fmt.Sprintf("%d KiB", (r.RetainedBytes+1023)/1024), r.Action,
+		})
+	}
+	return output.FitTable(0, []string{"ID", "Time", "Caller", "Retained Until", "Memory", "Action"}, rows)
 }

@@ -92,9 +92,11 @@ func (t *Table) CheckHolders(now token.Instant, limit int, hasEnded func(token.H
 // RemoveMount lets Reclaim revoke the tied certificates of a mount, and delete its issuers and the
 // certificates that are not revoked. The revoked ones stay until they expire, because a restore can
 // bring the mount back. So do those with an origin, except for roots; see OutlastsMount.
+// A retained mount loses nothing, so the end of its retention must call RemoveMount again.
 func (t *Table) RemoveMount(uuid string) {
+	retained := t.isRetained(uuid)
 	for _, root := range slices.Collect(t.Roots(uuid)) { // without its issuer, a root would pass for an intermediate
-		if root.OutlastsMount() && t.Listed(root) == 0 {
+		if !retained && root.OutlastsMount() && t.Listed(root) == 0 {
 			t.Remove(root.ID(), 0)
 		}
 	}
@@ -103,6 +105,8 @@ func (t *Table) RemoveMount(uuid string) {
 		t.sweptMounts = ordered.Delete(t.sweptMounts, uuid)
 	}
 }
+
+func (t *Table) isRetained(uuid string) bool { return t.Retains != nil && t.Retains(uuid) }
 
 // KeepMount undoes what is left of RemoveMount.
 func (t *Table) KeepMount(uuid string) {
@@ -141,12 +145,13 @@ func (t *Table) sweepMounts(now token.Instant, visits int) {
 		if !started {
 			after = ""
 		}
+		retained := t.isRetained(uuid)
 		for c := range t.byID(uuid+"\x00", after) {
 			if visits <= 0 {
 				return
 			}
 			switch t.lastSwept = string(c.ID()); {
-			case t.Listed(c) != 0, c.OutlastsMount():
+			case t.Listed(c) != 0, c.OutlastsMount(), retained && c.Holder() == 0:
 				visits--
 				continue
 			case c.Holder() != 0:

@@ -18,6 +18,8 @@ type Table struct {
 	OnRevoke func(*Record)
 	// Calendar, if set, gives Reclaim the real time, by which certificates expire.
 	Calendar func() token.Calendar
+	// Retains, if set, reports the removed mounts whose issuers and untied certificates must stay.
+	Retains func(mount string) bool
 
 	shares  map[Requester]int64   // the footprints of the certificates
 	watcher leasecount.TieWatcher // may be nil

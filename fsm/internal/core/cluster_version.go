@@ -77,6 +77,7 @@ import (
 //   - lockEscapeVersion: no change takes a token out of a lock.
 //   - EndedCredentialsVersion: the restore of a snapshot revives no credential that has ended.
 //   - TakeoverVersion: the restored state of another cluster is a copy with inherited leases until a takeover.
+//   - RetentionVersion: a disabled mount with protected keys can be undone for a week, without an archive.
 const ClusterVersion = 11
 
 // The changes of cluster version 1. Two more have no constant here, because the proposer checks

@@ -128,6 +128,9 @@ func (c *TuneMount) Apply(m *Machine, x *ApplyContext) Result {
 type DisableMount struct {
 	Caller Caller `cbor:"1,keyasint"`
 	Path   string `cbor:"2,keyasint"`
+	// Request is the ID under which a mount with protected keys is retained. Result.Granted then tells for
+	// how long. Since RetentionVersion.
+	Request string `cbor:"3,keyasint,omitempty"`
 }
 
 func (*DisableMount) Kind() Kind       { return KindDisableMount }
@@ -135,7 +138,7 @@ func (*DisableMount) Scoped()          {}
 func (c *DisableMount) Sender() Caller { return c.Caller }
 func (*DisableMount) Traits() Traits   { return Traits{RevokesOthers: true} }
 
-func (c *DisableMount) Apply(m *Machine, _ *ApplyContext) Result {
+func (c *DisableMount) Apply(m *Machine, x *ApplyContext) Result {
 	if namespace.NameOf(c.Path) == TokenMount {
 		return Refuse(Invalid, refusal.TokenMountNotRemovable)
 	}
@@ -143,8 +146,9 @@ func (c *DisableMount) Apply(m *Machine, _ *ApplyContext) Result {
 	if !ok {
 		return Result{}
 	}
+	retained := retain(m, x, m.Hooks.RetainMount, c.Request, mt)
 	m.removeMount(mt)
-	return Result{Count: m.RevokeTokensBelow(strings.TrimSuffix(c.Path, "/"))}
+	return Result{Count: m.RevokeTokensBelow(strings.TrimSuffix(c.Path, "/")), Granted: retained}
 }
 
 // removeMount disables a mount, and leaves its tokens alone.

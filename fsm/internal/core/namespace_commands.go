@@ -232,6 +232,8 @@ type DeleteNamespace struct {
 	// Depth is the depth of the caller's namespace. A lock that a token of a higher namespace has
 	// set prevents the deletion.
 	Depth uint8 `cbor:"3,keyasint,omitempty"`
+	// Request is as in DisableMount.
+	Request string `cbor:"4,keyasint,omitempty"`
 }
 
 func (*DeleteNamespace) Kind() Kind                { return KindDeleteNamespace }
@@ -251,10 +253,13 @@ func (c *DeleteNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	case n.Lock != namespace.KeyDigest{} && c.Depth > n.LockDepth:
 		return Refuse(Invalid, refusal.LockedFromAbove, n.Path)
 	}
+	retained := retain(m, x, m.Hooks.RetainNamespace, c.Request, n)
 	m.Namespaces.Table = m.Namespaces.Table.KeepAllowance(n.ID, m.Namespaces.Table.AllowanceOf(n.ID))
 	n.Deleted, n.Metadata = true, nil
 	m.PutNamespace(n, CauseDeleted)
-	return m.revokePrefix(n.ID.Prefix(), false)
+	r := m.revokePrefix(n.ID.Prefix(), false)
+	r.Granted = retained
+	return r
 }
 
 func (c *DeleteNamespace) GoingBack(m *Machine) Outcome {

@@ -78,6 +78,19 @@ func (t *MountTable) keepStorage(mg *RestoreMerge) {
 	}
 }
 
+// KeepEntries carries the entries of present that lie below storage.KeptPrefix over into a restored mount.
+func (t *MountTable) KeepEntries(mg *RestoreMerge, mt *mount.Mount, present storage.Store) {
+	s := t.Storage(mt.UUID)
+	present.Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
+		if old := s.Find(key); old.Version == 0 || !bytes.Equal(old.Value, e.Value) {
+			s = s.Put(key, e)
+			mg.Kept.addEntry(mt, key, RestoreKeeps)
+		}
+		return true
+	})
+	t.SetStorage(mt.UUID, s)
+}
+
 // keepMount adds a mount that was enabled after the snapshot. If a restored mount or namespace has
 // its path, the mount gets its accessor as its path, in the same namespace.
 func (t *MountTable) keepMount(mg *RestoreMerge, mt mount.Mount) {

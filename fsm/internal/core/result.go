@@ -28,7 +28,7 @@ type Result struct {
 	// Token is the created or renewed token, after the effect.
 	Token *token.Record `cbor:"6,keyasint,omitempty"`
 	// Granted is the TTL of a renewal. Asked and Max are set if it was capped.
-	// WrittenSecret and RefuseSpending give Granted other meanings.
+	// WrittenSecret, RefuseSpending and DisableMount give Granted other meanings.
 	Granted time.Duration `cbor:"7,keyasint,omitempty"`
 	Asked   time.Duration `cbor:"8,keyasint,omitempty"`
 	Max     time.Duration `cbor:"9,keyasint,omitempty"`

@@ -60,6 +60,14 @@ type UndoReport struct {
 	WouldHaveEnded string `json:"would_have_ended,omitempty"`
 }
 
+// NewUndoReport returns the empty report about a request of the time at.
+func NewUndoReport(request string, dryRun bool, at time.Time) UndoReport {
+	none := []UndoGroup{}
+	return UndoReport{
+		Request: request, DryRun: dryRun, Time: at, Returned: none, AlreadyBack: none, StaysAway: none, Outside: none,
+	}
+}
+
 // UndoGroup holds the things of one kind with the same verdict.
 type UndoGroup struct {
 	Kind   string   `json:"kind"`

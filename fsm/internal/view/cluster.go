@@ -1,6 +1,7 @@
 package view
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -10,7 +11,9 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -73,6 +76,17 @@ func (v Cluster) QuotaMount(path string) string { return v.m.QuotaMount(path) }
 
 // Journal returns the recent destructive requests.
 func (v Cluster) Journal() journal.Journal { return *journal.Of(v.m) }
+
+// Retained returns the disabled mounts that an undo brings back without an archive.
+func (v Cluster) Retained() recovery.FrozenRetained { return recovery.RetainedOf(v.m).Frozen() }
+
+// PreviewRetained returns the report and the plan of a ReturnRetained, or its refusal.
+func (v Cluster) PreviewRetained(ask undo.Request, to string) (restore.UndoReport, *recovery.RetainedReturn, error) {
+	return undo.PreviewRetained(v.m, ask, to)
+}
+
+// IsUndone reports whether a request is among the last undone ones.
+func (v Cluster) IsUndone(request string) bool { return slices.Contains(*undo.Undone(v.m), request) }
 
 // Notices returns the expiry notices.
 func (v Cluster) Notices() notice.Notices { return *notice.Of(v.m) }

@@ -146,9 +146,9 @@ routes:
   - route: DELETE sys/mounts/{path}
     like: POST sys/mounts/{path}
     summary: Disables a secrets engine.
-    description: A KV mount loses all its secrets for good. A transit mount loses its keys, so that
-      nothing decrypts their ciphertexts. A PKI or SSH mount loses the keys of its CAs and serves no
-      revocation lists. The leases of a lease engine end at
+    description: A KV mount loses all its secrets for good. A transit, PKI or SSH mount with protected keys or issuers is
+      [retained for seven days](../retained-mounts.md), and then loses them. It decrypts nothing and serves no
+      revocation lists meanwhile. The leases of a lease engine end at
       once, and their resources are removed in the background. Its configuration and roles are deleted.
 
   - route: POST sys/remount

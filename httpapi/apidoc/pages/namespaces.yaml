@@ -71,6 +71,7 @@ routes:
   - route: DELETE sys/namespaces/{path}
     summary: Deletes a child namespace with all its content.
     description: Its tokens and leases end at once, and its name is free again. A missing namespace is no error.
+      A namespace with protected keys or issuers is [retained for seven days](../retained-mounts.md#deleted-namespaces).
     parameters:
       path: (example red) The name of the child.
     data:

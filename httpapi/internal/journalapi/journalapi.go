@@ -4,7 +4,11 @@
 package journalapi
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -19,7 +23,7 @@ import (
 
 // Routes returns the routes of this package.
 func Routes() []request.Route {
-	op := request.Query(engine.Fields{"limit": engine.Integer, "search": engine.Text}, list).
+	op := request.Query(engine.Fields{"limit": engine.Integer, "search": engine.Text, "retained": engine.Boolean}, list).
 		Needs(request.Feature{Name: "the list of destructive requests", Since: fsm.UndoVersion})
 	return []request.Route{{Path: "sys/grove/undo", Entrance: request.BySudo, Ops: request.Ops{acl.Read: op}}}
 }
@@ -36,23 +40,73 @@ func list(rq *request.Context) (*wire.Response, error) {
 	var journal fsm.Journal
 	var archive fsm.ArchiveConfig
 	var restores uint64
+	var retained fsm.Retained
 	rq.Cluster().View(func(v fsm.ClusterView) {
 		journal, archive, restores = v.Journal(), v.Maintenance().Archive(), v.StateVersion().Restores
+		retained = v.Retained()
 	})
 	search := strings.ToLower(rq.Fields.Text("search"))
-	entries, total := journal.Select(limit, func(e *fsm.JournalEntry) bool {
-		return archive.Enabled() && e.At.Add(archive.Retention) > rq.State.Now && (search == "" || mentions(e, search))
-	})
-	data := &wire.DestructiveRequests{Archive: archive.Enabled(), Requests: []wire.DestructiveRequest{}, Total: total}
-	for i := range entries {
-		data.Requests = append(data.Requests, describe(rq.Clock().Calendar(), &entries[i], restores))
+	unlisted := map[string]wire.DestructiveRequest{} // the retained requests that the journal does not match
+	withRetained := map[string]wire.DestructiveRequest{}
+	for _, r := range retained.Requests(rq.State.Now) {
+		d := describeRetained(rq, &r)
+		withRetained[r.ID] = d
+		if contains(search, d.ID, d.Caller, d.CallerName, d.Action) {
+			unlisted[r.ID] = d
+		}
 	}
+	onlyRetained := rq.Fields.Boolean("retained")
+	entries, total := journal.Select(limit, func(e *fsm.JournalEntry) bool {
+		_, isRetained := withRetained[e.ID]
+		inArchive := archive.Enabled() && e.At.Add(archive.Retention) > rq.State.Now
+		if !inArchive || (onlyRetained && !isRetained) || !contains(search, e.ID, e.Note.Caller, e.Note.CallerName, action(e)) {
+			return false
+		}
+		delete(unlisted, e.ID)
+		return true
+	})
+	data := &wire.DestructiveRequests{Archive: archive.Enabled(), Requests: []wire.DestructiveRequest{}, Total: total + len(unlisted)}
+	for i := range entries {
+		d := describe(rq.Clock().Calendar(), &entries[i], restores)
+		if r, isRetained := withRetained[d.ID]; isRetained {
+			d.RetainedUntil, d.RetainedBytes = r.RetainedUntil, r.RetainedBytes
+			if d.Undo == wire.UndoRestoreOnly {
+				d.Undo = wire.UndoAvailable
+			}
+		}
+		data.Requests = append(data.Requests, d)
+	}
+	further := slices.SortedFunc(maps.Values(unlisted), func(a, b wire.DestructiveRequest) int {
+		return cmp.Or(newestFirst(a, b), cmp.Compare(a.ID, b.ID))
+	})
+	data.Requests = append(data.Requests, further[:min(len(further), limit-len(entries))]...)
+	slices.SortStableFunc(data.Requests, newestFirst)
 	return &wire.Response{Data: data}, nil
 }
 
-// mentions reports whether an entry contains a text, which is in lower case.
-func mentions(e *fsm.JournalEntry, text string) bool {
-	return strings.Contains(strings.ToLower(fmt.Sprintln(e.ID, e.Note.Caller, e.Note.CallerName, action(e))), text)
+func newestFirst(a, b wire.DestructiveRequest) int { return b.Time.Compare(a.Time) }
+
+// describeRetained words the action as the journal does.
+func describeRetained(rq *request.Context, r *fsm.RetainedRequest) wire.DestructiveRequest {
+	in, action := r.HomePath, "disable mount "+r.Mount
+	if r.DeletedHome {
+		parent, name := path.Split(strings.TrimSuffix(r.HomePath, "/"))
+		in, action = parent, "delete sys/namespaces/"+name
+	}
+	if in != "" {
+		action = "in " + in + ": " + action
+	}
+	calendar := rq.Clock().Calendar()
+	return wire.DestructiveRequest{
+		ID: r.ID, Time: calendar.Time(r.At), Caller: r.Caller, CallerName: rq.Node.MaskTokens(rq, r.CallerName),
+		Action: rq.Node.MaskTokens(rq, action), Undo: wire.UndoAvailable,
+		RetainedUntil: new(calendar.Time(r.Deadline)), RetainedBytes: r.Bytes,
+	}
+}
+
+// contains reports whether the fields of a request contain a text, which is in lower case.
+func contains(text string, fields ...any) bool {
+	return text == "" || strings.Contains(strings.ToLower(fmt.Sprintln(fields...)), text)
 }
 
 func action(e *fsm.JournalEntry) string {

@@ -1,4 +1,5 @@
-// Package undoapi undoes one destructive request. Package journalapi lists such requests.
+// Package undoapi undoes one destructive request, or erases the mounts that are retained for that. Package
+// journalapi lists such requests.
 //
 // Contract: the grant amounts to root, because an undo can return a root token or any policy. A repeat is
 // always safe, and continues an undo that was interrupted.
@@ -24,11 +25,14 @@ var feature = request.Feature{Name: "undoing a request", Since: fsm.UndoVersion}
 
 // Routes returns the routes of this package.
 func Routes() []request.Route {
-	op := request.Query(engine.Fields{"id": engine.Text, "dry_run": engine.Boolean}, undoRequest).Strict().Needs(feature)
+	fields := engine.Fields{"id": engine.Text, "dry_run": engine.Boolean, "to": engine.Text}
+	op := request.Query(fields, undoRequest).Strict().Needs(feature)
 	op.IgnoresStale = true
 	return []request.Route{{
-		Path: acl.UndoPath + "/{id}", Entrance: request.BySudo, PlainFields: []string{"dry_run"},
-		Ops: request.Ops{acl.Update: op},
+		Path: acl.UndoPath + "/{id}", Entrance: request.BySudo, PlainFields: []string{"dry_run", "to"},
+		Ops: request.Ops{
+			acl.Update: op, acl.Delete: request.Write(engine.Fields{"id": engine.Text}, eraseRetained).Needs(retention),
+		},
 	}}
 }
 
@@ -37,21 +41,8 @@ func undoRequest(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	undoer, ok := rq.Cluster().Undoer()
-	if !ok || !rq.Node.Archives() {
-		return nil, apierror.BadRequest("there is no undo without an archive: see `grove operator archive enable`")
-	}
-	if err := moment.AllowReplay(rq); err != nil {
-		return nil, err
-	}
-	ctx := rq.Ctx // half an undo helps nobody, so it outlasts its connection
-	if ask.DryRun {
-		ctx = rq.Input.HTTP.Context()
-	}
-	ctx, cancel := context.WithTimeout(ctx, fsm.ReplayTimeout)
-	defer cancel()
-	report, err := undoer.Undo(ctx, ask)
-	if !ask.DryRun {
+	report, err := undo(rq, ask)
+	if !ask.DryRun && !errors.Is(err, errNoArchive) {
 		rq.Node.Undos.Count(&report, err)
 	}
 	if err != nil {
@@ -60,17 +51,68 @@ func undoRequest(rq *request.Context) (*wire.Response, error) {
 	return wire.System(&report), nil
 }
 
+// undo prefers the archive to the retained mounts, because it has all of a namespace, and knows the
+// requests since the mistake.
+func undo(rq *request.Context, ask fsm.UndoRequest) (fsm.UndoReport, error) {
+	if rq.Fields.Text("to") != "" {
+		return undoRetained(rq, ask)
+	}
+	var retained fsm.Retained
+	var isUndone bool
+	rq.Cluster().View(func(v fsm.ClusterView) { retained, isUndone = v.Retained(), v.IsUndone(ask.ID) })
+	isRetained := retained.Has(ask.ID, ask.Now)
+	undoer, ok := rq.Cluster().Undoer()
+	switch {
+	case ok && rq.Node.Archives():
+		report, err := undoFromArchive(rq, undoer, ask)
+		if !isRetained {
+			return report, err
+		}
+		if !isBeyondArchive(&report, err) {
+			mentionRetained(&report)
+			return report, err
+		}
+	case isRetained:
+	case isUndone:
+		return alreadyUndone(ask), nil
+	default:
+		return fsm.UndoReport{}, errNoArchive
+	}
+	return undoRetained(rq, ask)
+}
+
+func undoFromArchive(rq *request.Context, undoer request.Undoer, ask fsm.UndoRequest) (fsm.UndoReport, error) {
+	if err := moment.AllowReplay(rq); err != nil {
+		return fsm.UndoReport{}, err
+	}
+	ctx := rq.Ctx // half an undo helps nobody, so it outlasts its connection
+	if ask.DryRun {
+		ctx = rq.Input.HTTP.Context()
+	}
+	ctx, cancel := context.WithTimeout(ctx, fsm.ReplayTimeout)
+	defer cancel()
+	return undoer.Undo(ctx, ask)
+}
+
 // idLength is that of the ID of a request, which is a UUID.
 const idLength = 36
 
-func readRequest(rq *request.Context) (fsm.UndoRequest, error) {
-	ask := fsm.UndoRequest{
-		ID: rq.Fields.Text("id"), Run: rq.ID(), DryRun: rq.Fields.Boolean("dry_run"), Now: rq.State.Now,
-		Permit: permitter(rq),
-	}
-	if len(ask.ID) != idLength || strings.Trim(ask.ID, "0123456789abcdef-") != "" {
-		return ask, apierror.BadRequest("id: want all %d characters of the ID of a request, in lower case, "+
+func readID(rq *request.Context) (string, error) {
+	id := rq.Fields.Text("id")
+	if len(id) != idLength || strings.Trim(id, "0123456789abcdef-") != "" {
+		return "", apierror.BadRequest("id: want all %d characters of the ID of a request, in lower case, "+
 			"as `grove undo` lists it", idLength)
+	}
+	return id, nil
+}
+
+func readRequest(rq *request.Context) (fsm.UndoRequest, error) {
+	id, err := readID(rq)
+	if err != nil {
+		return fsm.UndoRequest{}, err
+	}
+	ask := fsm.UndoRequest{
+		ID: id, Run: rq.ID(), DryRun: rq.Fields.Boolean("dry_run"), Now: rq.State.Now, Permit: permitter(rq),
 	}
 	if !rq.Caller.UseLimited() { // this request may have spent the last use
 		mayBegin := sync.OnceValue(rq.Runner.CheckAbandoned) // the replay before the first change takes long

@@ -18,6 +18,7 @@ type confirmation struct {
 	Button, Back string
 	Destructive  bool
 	Undoable     bool // with an archive
+	Retains      bool // protected keys return without an archive too
 	Err          error
 }
 
@@ -35,6 +36,7 @@ func renderDeletion(c *page.Context, col *collection, failure error) error {
 		Consequences: col.Schema.Deletion, Button: col.DeleteVerb() + " " + col.Schema.Noun, Back: col.ObjectURL(name),
 		Typed: c.Form("confirm"), Destructive: true, Err: failure,
 		Undoable: col.Mount != nil || col.holdsMounts() || col.Schema.Noun == "token role",
+		Retains:  col.holdsMounts() && col.Area == secretsEngines,
 	}
 	if col.IsTable() {
 		if err := v.addTableEffects(c, col, name); err != nil {

@@ -13,6 +13,9 @@
 //
 // A large mount is staged in steps that digests chain together (stages.go). Logins therefore never
 // see a part of the mount, and any node can continue the steps.
+//
+// A mount with protected keys is the one object that returns without an archive, because the state retains it
+// (retain*.go). It has an area of its own, so no code that walks the mounts must learn to skip it.
 package recovery
 
 import (
@@ -32,17 +35,20 @@ const (
 	KindRecordMiss      core.Kind = 519
 	KindReturnNamespace core.Kind = 663
 	KindOpenNamespace   core.Kind = 664
+	KindEraseRetained   core.Kind = 730
 )
 
 // Feature describes this package to the core.
 var Feature = core.Feature{
 	Commands: []core.Command{
 		new(RecoverPolicy), new(RecoverMount), new(StageContent), new(ReturnGroups), new(ReturnMount), new(ReturnEntries),
-		new(RecordMiss), new(ReturnNamespace), new(OpenNamespace),
+		new(RecordMiss), new(ReturnNamespace), new(OpenNamespace), new(EraseRetained),
 	},
-	Areas: func() []core.Area { return []core.Area{new(Stages)} },
+	Areas: func() []core.Area { return []core.Area{new(Stages), new(Retained)} },
 	AddHooks: func(h *core.Hooks) {
 		h.MountLeft = append(h.MountLeft, func(m *core.Machine, mt mount.Mount, _ string) { stagesOf(m).remove(mt.UUID) })
+		h.RetainMount = append(h.RetainMount, retainMount)
+		h.RetainNamespace = append(h.RetainNamespace, retainNamespace)
 		h.BeforeLaterCommand = append(h.BeforeLaterCommand, noteDisabling)
 		h.BeforeLaterCommand = append(h.BeforeLaterCommand, beforeCommand)
 		h.AfterLaterCommand = append(h.AfterLaterCommand, afterCommand)

@@ -74,6 +74,7 @@ func (c *ReturnMount) check(m *core.Machine) core.Result {
 
 // installContent gives a returning mount its content, and the marks of its ended issuers.
 func installContent(m *core.Machine, x *core.ApplyContext, uuid string, s storage.Store, t kv.Table) {
+	RetainedOf(m).remove(uuid)
 	certificates := &leases.CertificatesOf(m).Table
 	certificates.KeepMount(uuid)
 	certificates.SetEndedIssuers(slices.DeleteFunc(certificates.EndedIssuers(), func(e certificate.EndedIssuer) bool {

@@ -54,6 +54,7 @@ func (c *ReturnNamespace) Apply(m *core.Machine, _ *core.ApplyContext) core.Resu
 	loginmfa.Of(m).Table = rules
 	m.Rules.BumpEpoch(core.EnforcementsKeyOf(n.ID))
 	m.RevokeBatchTokensOf(n.ID)
+	RetainedOf(m).remove(c.TokenStore.UUID)
 	n.Returning = true
 	m.PutNamespace(n, causeReturned)
 	return new(core.EnableMount{Mount: c.TokenStore}).Add(m)

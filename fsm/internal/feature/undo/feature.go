@@ -14,6 +14,7 @@ const (
 	KindReturnCustomer core.Kind = 503
 	KindFinishUndo     core.Kind = 504
 	KindReturnChildren core.Kind = 570
+	KindReturnRetained core.Kind = 731
 )
 
 var needsUndo = core.Since(core.UndoVersion, refusal.UndoUnsupported)
@@ -22,6 +23,7 @@ var needsUndo = core.Since(core.UndoVersion, refusal.UndoUnsupported)
 var Feature = core.Feature{
 	Commands: []core.Command{
 		new(BeginUndo), new(UndoStep), new(ReturnTokens), new(ReturnCustomer), new(FinishUndo), new(ReturnChildren),
+		new(ReturnRetained),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Watch), new(UndoneRequests)} },
 	AddHooks: func(h *core.Hooks) {

@@ -242,11 +242,8 @@ func (u *Undo) proposeSteps(basis Basis, t *restore.Thing) (r core.Result, _ err
 // report gives the verdict ifOpen to the things that have none.
 func (u *Undo) report(ifOpen verdict) restore.UndoReport {
 	_, at := u.rewind.Moment()
-	l, none := u.losses(), []restore.UndoGroup{}
-	r := restore.UndoReport{
-		Request: u.ask.ID, DryRun: u.ask.DryRun, Time: l.History.Calendar().Time(at),
-		Returned: none, AlreadyBack: none, StaysAway: none, Outside: none,
-	}
+	l := u.losses()
+	r := restore.NewUndoReport(u.ask.ID, u.ask.DryRun, l.History.Calendar().Time(at))
 	paths := l.History.Namespaces.Table.WithFormer(l.Past.Namespaces.Table)
 	addShown := func(t restore.Thing) {
 		t.Name, t.Detail = paths.Show(t.Name), paths.Show(t.Detail)

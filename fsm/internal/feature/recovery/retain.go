@@ -1,0 +1,173 @@
+package recovery
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/quota"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// These prefixes repeat those of the engines, because Apply must not read their layouts. A change needs a
+// new cluster version.
+const (
+	transitSettings = storage.KeptPrefix + "settings/"
+	issuers         = storage.KeptPrefix + "issuer/" // of PKI and SSH
+	pkiKeys         = storage.KeptPrefix + "key/"
+	sshPasswords    = "otp/"
+)
+
+// maxInspectedKeys bounds the work for a transit mount. One with more keys counts as protected.
+const maxInspectedKeys = 1000
+
+// isProtected reports whether a mount has an issuer, the key of one, or a transit key that refuses its deletion.
+func isProtected(m *core.Machine, mt *mount.Mount) (protected bool) {
+	s := m.Mounts.Storage(mt.UUID)
+	found := func(string, storage.Entry) bool {
+		protected = true
+		return false
+	}
+	switch mt.Type {
+	case "pki":
+		s.Walk(issuers, found)
+		s.Walk(pkiKeys, found)
+	case "ssh":
+		s.Walk(issuers, found)
+	case "transit":
+		inspected := 0
+		s.Walk(transitSettings, func(_ string, e storage.Entry) bool {
+			inspected++
+			protected = inspected > maxInspectedKeys || !bytes.Contains(e.Value, []byte(`"deletion_allowed":true`))
+			return !protected
+		})
+	}
+	return protected
+}
+
+// retainMount implements Hooks.RetainMount.
+func retainMount(m *core.Machine, x *core.ApplyContext, request string, mt mount.Mount) bool {
+	if !isProtected(m, &mt) {
+		return false
+	}
+	retain(m, newRetainedRow(m, x, request, namespace.Of(mt.Path)), []mount.Mount{mt})
+	return true
+}
+
+// retainNamespace implements Hooks.RetainNamespace. It retains a namespace that has a protected mount, or
+// into which something retained would return. Its KV mounts are retained too, so that an undo does not
+// return a namespace without its secrets.
+func retainNamespace(m *core.Machine, x *core.ApplyContext, request string, n namespace.Namespace) bool {
+	rs := RetainedOf(m)
+	needed := rs.Frozen().any(func(r *retainedMount) bool { return r.container() == n.ID })
+	var mounts []mount.Mount
+	for _, mt := range namespace.Entries(m.Mounts.Enabled, n.ID) {
+		protected := isProtected(m, &mt)
+		if protected || mt.Type == core.SecretsMountType {
+			mounts = append(mounts, mt)
+		}
+		needed = needed || protected
+	}
+	if !needed {
+		return false
+	}
+	row := newRetainedRow(m, x, request, n.ID)
+	retain(m, row, mounts)
+
+	row.Mount, _ = m.Mounts.Get(n.ID.Key(core.TokenMount))
+	n.ReserveStart = namespace.Reserves{}
+	row.Namespace = &n
+	if p, exists := m.Rules.Policy(n.ID.Key(policy.Default)); exists {
+		row.Default = &p
+	}
+	rs.put(&retainedMount{retainedRow: row, entries: m.Mounts.Storage(row.Mount.UUID)})
+	return true
+}
+
+// newRetainedRow returns the fields that all mounts of a request share.
+func newRetainedRow(m *core.Machine, x *core.ApplyContext, request string, home namespace.ID) retainedRow {
+	row := retainedRow{Request: strings.Clone(request), At: x.At}
+	row.HomePath, _ = m.Namespaces.Table.PathOf(home)
+	if x.Caller != 0 {
+		caller := m.Tokens.Forest.Record(x.Caller)
+		row.Caller, row.CallerName = token.Accessor(strings.Clone(string(caller.Accessor))), strings.Clone(caller.DisplayName)
+	}
+	return row
+}
+
+// retain adds enabled mounts with their content and quotas.
+func retain(m *core.Machine, row retainedRow, mounts []mount.Mount) {
+	byPath := map[string]*retainedMount{}
+	for _, mt := range mounts {
+		r := &retainedMount{retainedRow: row, entries: m.Mounts.Storage(mt.UUID), secrets: kvstore.Of(m).Table(mt.UUID)}
+		r.Mount, r.Settings = mt, r.secrets.Config
+		if mt.Type == "ssh" { // one-time passwords end with their leases
+			r.entries = r.entries.DeletePrefix(sshPasswords)
+		}
+		byPath[mt.Path] = r
+	}
+	ownerOf := func(s quota.Selector) *retainedMount {
+		if s.Mount == quota.Applications { // see core.MovingQuotas
+			return nil
+		}
+		return byPath[s.Mount]
+	}
+	for _, q := range ratequota.Of(m).All() {
+		if r := ownerOf(q.Scope); r != nil {
+			r.RateQuotas = append(r.RateQuotas, q)
+		}
+	}
+	for _, q := range leases.QuotasOf(m).All() {
+		if r := ownerOf(q.Scope); r != nil {
+			r.LeaseQuotas = append(r.LeaseQuotas, q.Quota)
+		}
+	}
+	for _, mt := range mounts {
+		RetainedOf(m).put(byPath[mt.Path])
+	}
+}
+
+// EraseRetained erases what is retained of a request. With a deleted namespace, it also erases what earlier
+// requests have left in and below that namespace, because none of it could return any more.
+type EraseRetained struct {
+	Caller  core.Caller `cbor:"1,keyasint"`
+	Request string      `cbor:"2,keyasint"`
+}
+
+func (*EraseRetained) Kind() core.Kind                      { return KindEraseRetained }
+func (*EraseRetained) GoingBack(*core.Machine) core.Outcome { return core.Undone }
+func (c *EraseRetained) Sender() core.Caller                { return c.Caller }
+func (*EraseRetained) Traits() core.Traits                  { return core.Traits{RelievesBudget: true} }
+func (*EraseRetained) Needs() core.Requirement              { return core.RetentionRequirement }
+
+func (c *EraseRetained) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	rs := RetainedOf(m)
+	queue := rs.ofRequest(c.Request, x.At)
+	if len(queue) == 0 {
+		return core.Refuse(core.NotFound, refusal.NothingRetained)
+	}
+	for len(queue) > 0 {
+		gone := map[namespace.ID]bool{}
+		for _, r := range queue {
+			rs.erase(m, r)
+			if r.Namespace != nil && m.Namespaces.Table.Get(r.home()) == nil {
+				gone[r.home()] = true
+			}
+		}
+		if len(gone) == 0 {
+			break
+		}
+		queue = slices.DeleteFunc(ordered.Values(rs.byAge), func(r *retainedMount) bool { return !gone[r.container()] })
+	}
+	return core.Result{}
+}
