@@ -75,7 +75,7 @@ func readHierarchy(rq *request.Context) *hierarchy {
 		view, h.mounts = fsm.AcrossNamespaces(v).Certificates().View(), v.MountTable().All()
 	})
 	for c := range view.ByExpiry {
-		if c.Expired(rq.Clock().NowDate()) || view.Listed(c) != 0 {
+		if c.Expired(rq.Clock().NowDate()) || view.Listed(c) != 0 || (c.IsIssuer() && view.IsRemoved(c.Mount())) {
 			continue
 		}
 		var id identity

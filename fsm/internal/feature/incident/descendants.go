@@ -184,9 +184,17 @@ func (s *search) findCertificates(f *core.Frozen) {
 			roots[root.ID()] = mt.Path
 		}
 	}
+	retained := map[string]bool{}
 	for c := range view.ByExpiry {
-		if c.IsIssuer() {
+		switch {
+		case !c.IsIssuer():
+		case !view.IsRemoved(c.Mount()):
 			issuers[c.Serial()] = true
+		case !retained[c.Mount()]: // its roots must not pass for intermediates, and have no path
+			retained[c.Mount()] = true
+			for root := range view.Roots(c.Mount()) {
+				roots[root.ID()] = ""
+			}
 		}
 	}
 	status := leases.CertificateStatus{
@@ -201,9 +209,9 @@ func (s *search) findCertificates(f *core.Frozen) {
 		if s.VisitMounted != nil {
 			s.VisitMounted(c.Mount(), found.Trail.Last())
 		}
-		if path, isRoot := roots[c.ID()]; isRoot {
+		if path, isRoot := roots[c.ID()]; path != "" {
 			s.considerRoot(found.Trail, path)
-		} else if s.consider(found, s.holders[view.Holder(c.Holder()).Token]) && issuers[c.Serial()] {
+		} else if !isRoot && s.consider(found, s.holders[view.Holder(c.Holder()).Token]) && issuers[c.Serial()] {
 			s.Issuers++
 		}
 	}
