@@ -84,7 +84,7 @@ func (t *MountTable) KeepEntries(mg *RestoreMerge, mt *mount.Mount, present stor
 	present.Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
 		if old := s.Find(key); old.Version == 0 || !bytes.Equal(old.Value, e.Value) {
 			s = s.Put(key, e)
-			mg.Kept.addEntry(mt, key, RestoreKeeps)
+			mg.Kept.AddEntry(mt, key, RestoreKeeps)
 		}
 		return true
 	})
