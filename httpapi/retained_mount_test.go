@@ -231,7 +231,7 @@ func TestNamespaceAroundARetainedMount(t *testing.T) {
 func TestRetainedMountsCountForTheirNamespace(t *testing.T) {
 	root := newRootTenant(t)
 	team := root.child("team")
-	root.set(limitsOf+"team", obj{"memory": 1 << 20})
+	root.set(limitsOf+"team", obj{"memory_bytes": 1 << 20})
 	team.encryptWithNewKey()
 	for i := 0; team.post(fmt.Sprint("transit/keys/k", i), nil).Status == 200; i++ {
 		root.s.Clock = root.s.Clock.Add(time.Second) // for the rate limit

@@ -58,15 +58,19 @@ func TestEndOfARetentionFreesAllMemory(t *testing.T) {
 		"expired": func(b *fsmtest.Fixture) { b.At = b.At.Add(core.RetentionTime) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			twin := newUpgradedFixture(t)
+			enableAuthority(twin)
+			twin.MustApply(&core.DisableMount{Path: "pki/"})
+			finishReclaiming(twin)
+
 			b := newUpgradedFixture(t)
-			before := b.M.MemoryUsed()
 			enableAuthority(b)
 			b.MustApply(disableAuthority)
 			finishReclaiming(b)
 			end(b)
 			finishReclaiming(b)
-			if got := b.M.MemoryUsed(); got != before || leases.CertificatesOf(b.M).Table.HasMount("pki") {
-				t.Errorf("got %d bytes, want %d and no certificate", got, before)
+			if got, want := b.M.MemoryUsed(), twin.M.MemoryUsed(); got != want || leases.CertificatesOf(b.M).Table.HasMount("pki") {
+				t.Errorf("got %d bytes, want %d and no certificate", got, want)
 			}
 		})
 	}
