@@ -699,7 +699,9 @@ func (c *largeState) retain(name string) string {
 	for _, key := range fsmtest.Numbered(storage.KeptPrefix+"issuer/", 5000) {
 		c.ApplyEntry(c.Transaction(mt, fsmtest.Put(key, "{}")))
 	}
-	c.ApplyEntry(&core.DisableMount{Path: mt.Path, Request: name})
+	c.ApplyEntry(&core.DisableMount{Path: mt.Path, Retention: &core.Retention{Request: name, Rules: []core.RetentionRule{
+		{Type: "ssh", Prefix: storage.KeptPrefix + "issuer/", Protected: true},
+	}}})
 	return name
 }
 

@@ -152,7 +152,9 @@ func (s *contractTable) addTickets(t *testing.T) {
 func (s *contractTable) addRetained(enable *EnableMount) {
 	issuer := s.step(enable.Mount, Write{Kind: WritePut, Key: storage.KeptPrefix + "issuer/a", Value: s.bytes})
 	issuer.Caller.Epoch++ // that of the new mount
-	disable := &DisableMount{Path: enable.Mount.Path, Request: "r"}
+	disable := &DisableMount{Path: enable.Mount.Path, Retention: &Retention{Request: "r", Rules: []RetentionRule{
+		{Type: "pki", Prefix: storage.KeptPrefix + "issuer/", Protected: true},
+	}}}
 	s.changes("retained_mounts", enable, &issuer, disable, &EraseRetained{Request: "r"})
 	s.add(effectGivesAgain, "mounts", enable, &issuer, disable, &ReturnRetained{Request: "r"}).exception = exceptKeptKeys
 }

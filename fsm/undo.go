@@ -5,6 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -54,6 +55,8 @@ func (m *Machine) UndoneRequests() []string { return *undo.Undone(m.core) }
 
 // The types of the mounts that an undo brings back without an archive.
 type (
+	Retention       = core.Retention
+	RetentionRule   = core.RetentionRule
 	Retained        = recovery.FrozenRetained
 	RetainedRequest = recovery.RetainedRequest
 	RetainedReturn  = recovery.RetainedReturn
@@ -66,6 +69,9 @@ const (
 	RetentionVersion = core.RetentionVersion
 	RetentionTime    = core.RetentionTime
 )
+
+// NewRetention returns the Retention of a request in a cluster whose engines have the layouts l.
+func NewRetention(request string, l storage.Layouts) *Retention { return core.NewRetention(request, l) }
 
 // NextRetentionDeadline returns the time at which the next retained mount is erased, 0 if there is none.
 func (m *Machine) NextRetentionDeadline() token.Instant {

@@ -81,6 +81,23 @@ func TestOnlyProtectedMountsAreRetained(t *testing.T) {
 	}
 }
 
+func TestRetainedMountLosesItsOneTimePasswords(t *testing.T) {
+	root := newRootTenant(t)
+	root.set("sys/mounts/ssh", obj{"type": "ssh"})
+	root.set("ssh/config/ca", obj{"key_type": "ed25519"})
+	root.set("ssh/roles/otp", obj{"key_type": "otp", "default_user": "amy", "cidr_list": "10.0.0.0/8"})
+	password := root.set("ssh/creds/otp", obj{"ip": "10.0.0.1"}).Text("data.key")
+	id := root.remove("sys/mounts/ssh")
+	root.finishReclaiming()
+	root.post("sys/grove/undo/"+id, nil).Refused(503, "still being revoked")
+	for _, lease := range root.s.RevocationQueue() {
+		root.s.Apply(&fsm.RevokeForce{Prefix: lease})
+	}
+	root.finishReclaiming()
+	root.wantUndo(id, "names:[ssh/]")
+	root.post("ssh/verify", obj{"otp": password}).Want(400)
+}
+
 func TestNothingIsRetainedBeforeTheUpgrade(t *testing.T) {
 	root := tenant{s: apitest.NewServer(t, apitest.AllEngines), token: apitest.RootID}
 	root.s.Apply(&fsm.SetClusterVersion{Version: fsm.RetentionVersion - 1})

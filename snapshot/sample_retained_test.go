@@ -36,7 +36,9 @@ func sampleRetained(t testing.TB) *fsm.Machine {
 		Caller: b.caller(), Path: fsm.SecretPath{Mount: "kv/", UUID: "uuid-team-kv", Name: "a"}, Sealed: []byte("sealed"),
 		First: 1, Bindings: bytes.Repeat([]byte{7}, kv.BindingBytes),
 	})
-	b.applyEach(&fsm.DeleteNamespace{ID: id, Request: "r"})
+	b.applyEach(&fsm.DeleteNamespace{ID: id, Retention: &fsm.Retention{Request: "r", Rules: []fsm.RetentionRule{
+		{Type: "ssh", Prefix: storage.KeptPrefix + "issuer/", Protected: true},
+	}}})
 	for b.machine.ReclaimPending() {
 		b.applyEach(&fsm.Tick{})
 	}

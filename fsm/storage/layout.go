@@ -53,6 +53,10 @@ type Object struct {
 	Path string
 	// NamesKey marks entries that only give a name to key material.
 	NamesKey bool
+	// Protected marks keys and issuers for whose sake a disabled mount is retained. An entry does not count if its
+	// JSON field UnprotectedBy is true.
+	Protected     bool
+	UnprotectedBy string
 	// Tombstone marks what the deletion of another object leaves behind. An undo of that deletion removes
 	// the entry, or empties it if it is Kept.
 	Tombstone bool

@@ -82,13 +82,13 @@ func (u UndoRecorder) OfferAgain() {
 	}
 }
 
-// RetentionID returns the ID under which the cluster retains the protected keys that the request ends. It is
-// "" while a node of an earlier release may run.
-func (u UndoRecorder) RetentionID() string {
+// Retention returns the field of a command that makes the cluster retain the protected keys that it ends. It
+// is nil while a node of an earlier release may run.
+func (u UndoRecorder) Retention() *fsm.Retention {
 	if !u.rq.Node.SupportsVersion(fsm.RetentionVersion) {
-		return ""
+		return nil
 	}
-	return u.rq.ID()
+	return fsm.NewRetention(u.rq.ID(), u.rq.Node.Engines.Layouts)
 }
 
 // adviseOfRetained returns a further remedy for a lack of memory in the namespace with that path, or "".

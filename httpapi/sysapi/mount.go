@@ -303,7 +303,7 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 	}
 	authority.AdviseOfDisabling(rq, path)
 	plugins := rq.Scope().PluginMountAt(path)
-	r, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path, Request: rq.Undo().RetentionID()})
+	r, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path, Retention: rq.Undo().Retention()})
 	if err == nil {
 		rq.Outbound().AwaitDrain(plugins)
 		retryFailedBelow(rq, strings.TrimSuffix(path, "/"), &r)

@@ -6,7 +6,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: rolePrefix, Class: storage.Definition, RolePath: "roles/"},
 	{Prefix: zeroAddressKey, Path: "config/zeroaddress", Class: storage.Credential},
 	{Prefix: "otp/", Class: storage.OneTime},
-	{Prefix: issuerPrefix, Class: storage.Kept, NameField: "name"},
+	{Prefix: issuerPrefix, Class: storage.Kept, NameField: "name", Protected: true},
 	{Prefix: privateKeyPrefix, Class: storage.Kept},
 	{Prefix: deletedPrefix, Class: storage.Kept, Tombstone: true},
 	{Prefix: noReplacementKey, Class: storage.Kept},

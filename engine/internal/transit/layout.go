@@ -4,7 +4,7 @@ import "github.com/tokengrove/grove/fsm/storage"
 
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: namePrefix, Class: storage.Kept, Path: "keys/", NamesKey: true},
-	{Prefix: settingsPrefix, Class: storage.Kept},
+	{Prefix: settingsPrefix, Class: storage.Kept, Protected: true, UnprotectedBy: "deletion_allowed"},
 	{Prefix: versionPrefix, Class: storage.Kept},
 	{Prefix: deletedPrefix, Class: storage.Kept, Tombstone: true},
 	{Prefix: configEntry, Class: storage.Kept},

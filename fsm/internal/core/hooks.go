@@ -42,8 +42,8 @@ type Hooks struct {
 	NotedRequest []func(*Machine, *ForRequest) (applied func())
 	// RetainMount and RetainNamespace get what a request is about to disable or delete, while it is still
 	// whole. They report whether they have retained it for an undo.
-	RetainMount     []func(m *Machine, x *ApplyContext, request string, mt mount.Mount) bool
-	RetainNamespace []func(m *Machine, x *ApplyContext, request string, n namespace.Namespace) bool
+	RetainMount     []func(m *Machine, x *ApplyContext, r *Retention, mt mount.Mount) bool
+	RetainNamespace []func(m *Machine, x *ApplyContext, r *Retention, n namespace.Namespace) bool
 	// MountLeft gets a mount that was moved or disabled, with its former path. to is the new path,
 	// or "" if the mount is disabled. The storage of the mount still exists at this point.
 	MountLeft []func(m *Machine, mt mount.Mount, to string)

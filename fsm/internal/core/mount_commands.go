@@ -128,9 +128,9 @@ func (c *TuneMount) Apply(m *Machine, x *ApplyContext) Result {
 type DisableMount struct {
 	Caller Caller `cbor:"1,keyasint"`
 	Path   string `cbor:"2,keyasint"`
-	// Request is the ID under which a mount with protected keys is retained. Result.Granted then tells for
-	// how long. Since RetentionVersion.
-	Request string `cbor:"3,keyasint,omitempty"`
+	// Retention, unless it is nil, retains a mount with protected keys. Result.Granted then tells for how
+	// long. Since RetentionVersion.
+	Retention *Retention `cbor:"3,keyasint,omitempty"`
 }
 
 func (*DisableMount) Kind() Kind       { return KindDisableMount }
@@ -146,7 +146,7 @@ func (c *DisableMount) Apply(m *Machine, x *ApplyContext) Result {
 	if !ok {
 		return Result{}
 	}
-	retained := retain(m, x, m.Hooks.RetainMount, c.Request, mt)
+	retained := retain(m, x, m.Hooks.RetainMount, c.Retention, mt)
 	m.removeMount(mt)
 	return Result{Count: m.RevokeTokensBelow(strings.TrimSuffix(c.Path, "/")), Granted: retained}
 }

@@ -232,8 +232,8 @@ type DeleteNamespace struct {
 	// Depth is the depth of the caller's namespace. A lock that a token of a higher namespace has
 	// set prevents the deletion.
 	Depth uint8 `cbor:"3,keyasint,omitempty"`
-	// Request is as in DisableMount.
-	Request string `cbor:"4,keyasint,omitempty"`
+	// Retention is as in DisableMount.
+	Retention *Retention `cbor:"4,keyasint,omitempty"`
 }
 
 func (*DeleteNamespace) Kind() Kind                { return KindDeleteNamespace }
@@ -253,7 +253,7 @@ func (c *DeleteNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	case n.Lock != namespace.KeyDigest{} && c.Depth > n.LockDepth:
 		return Refuse(Invalid, refusal.LockedFromAbove, n.Path)
 	}
-	retained := retain(m, x, m.Hooks.RetainNamespace, c.Request, n)
+	retained := retain(m, x, m.Hooks.RetainNamespace, c.Retention, n)
 	m.Namespaces.Table = m.Namespaces.Table.KeepAllowance(n.ID, m.Namespaces.Table.AllowanceOf(n.ID))
 	n.Deleted, n.Metadata = true, nil
 	m.PutNamespace(n, CauseDeleted)

@@ -106,8 +106,8 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[notice.Notice]():         {"Dialect", "Certificates"},
 	reflect.TypeFor[search.RevokeByFilter](): {"Dialect"},
 
-	reflect.TypeFor[core.DisableMount]():     {"Request"},
-	reflect.TypeFor[core.DeleteNamespace]():  {"Request"},
+	reflect.TypeFor[core.DisableMount]():     {"Retention"},
+	reflect.TypeFor[core.DeleteNamespace]():  {"Retention"},
 	reflect.TypeFor[core.Transact]():         {"Sets"},
 	reflect.TypeFor[entity.DeleteEntities](): {"Name"},
 	reflect.TypeFor[entity.DeleteGroup]():    {"Name"},

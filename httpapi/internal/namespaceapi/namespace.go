@@ -189,7 +189,7 @@ func remove(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &fsm.DeleteNamespace{Caller: rq.CommandCaller(), Depth: callerDepth(rq), Request: rq.Undo().RetentionID()}
+	c := &fsm.DeleteNamespace{Caller: rq.CommandCaller(), Depth: callerDepth(rq), Retention: rq.Undo().Retention()}
 	if n == nil {
 		rq.Warn("requested namespace does not exist")
 		return rq.CommitAndRespond(&fsm.UseToken{Caller: c.Caller}, wire.System(nil))

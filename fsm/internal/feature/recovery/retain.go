@@ -19,60 +19,44 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// These prefixes repeat those of the engines, because Apply must not read their layouts. A change needs a
-// new cluster version.
-const (
-	transitSettings = storage.KeptPrefix + "settings/"
-	issuers         = storage.KeptPrefix + "issuer/" // of PKI and SSH
-	pkiKeys         = storage.KeptPrefix + "key/"
-	sshPasswords    = "otp/"
-)
-
-// maxInspectedKeys bounds the work for a transit mount. One with more keys counts as protected.
+// maxInspectedKeys bounds the entries that one rule reads. A mount with more counts as protected.
 const maxInspectedKeys = 1000
 
-// isProtected reports whether a mount has an issuer, the key of one, or a transit key that refuses its deletion.
-func isProtected(m *core.Machine, mt *mount.Mount) (protected bool) {
-	s := m.Mounts.Storage(mt.UUID)
-	found := func(string, storage.Entry) bool {
-		protected = true
-		return false
-	}
-	switch mt.Type {
-	case "pki":
-		s.Walk(issuers, found)
-		s.Walk(pkiKeys, found)
-	case "ssh":
-		s.Walk(issuers, found)
-	case "transit":
+// isProtected reports whether a mount has an entry that a rule protects.
+func isProtected(m *core.Machine, rules []core.RetentionRule, mt *mount.Mount) bool {
+	return slices.ContainsFunc(rules, func(rule core.RetentionRule) (found bool) {
+		if !rule.Protected || rule.Type != mt.Type {
+			return false
+		}
 		inspected := 0
-		s.Walk(transitSettings, func(_ string, e storage.Entry) bool {
+		unprotected := []byte(`"` + rule.UnprotectedBy + `":true`) // decoding each entry would take too long
+		m.Mounts.Storage(mt.UUID).Walk(rule.Prefix, func(_ string, e storage.Entry) bool {
 			inspected++
-			protected = inspected > maxInspectedKeys || !bytes.Contains(e.Value, []byte(`"deletion_allowed":true`))
-			return !protected
+			found = rule.UnprotectedBy == "" || inspected > maxInspectedKeys || !bytes.Contains(e.Value, unprotected)
+			return !found
 		})
-	}
-	return protected
+		return found
+	})
 }
 
 // retainMount implements Hooks.RetainMount.
-func retainMount(m *core.Machine, x *core.ApplyContext, request string, mt mount.Mount) bool {
-	if !isProtected(m, &mt) {
+func retainMount(m *core.Machine, x *core.ApplyContext, ask *core.Retention, mt mount.Mount) bool {
+	if !isProtected(m, ask.Rules, &mt) {
 		return false
 	}
-	retain(m, newRetainedRow(m, x, request, namespace.Of(mt.Path)), []mount.Mount{mt})
+	retain(m, ask.Rules, newRetainedRow(m, x, ask.Request, namespace.Of(mt.Path)), []mount.Mount{mt})
 	return true
 }
 
 // retainNamespace implements Hooks.RetainNamespace. It retains a namespace that has a protected mount, or
 // into which something retained would return. Its KV mounts are retained too, so that an undo does not
 // return a namespace without its secrets.
-func retainNamespace(m *core.Machine, x *core.ApplyContext, request string, n namespace.Namespace) bool {
+func retainNamespace(m *core.Machine, x *core.ApplyContext, ask *core.Retention, n namespace.Namespace) bool {
 	rs := RetainedOf(m)
 	needed := rs.Frozen().any(func(r *retainedMount) bool { return r.container() == n.ID })
 	var mounts []mount.Mount
 	for _, mt := range namespace.Entries(m.Mounts.Enabled, n.ID) {
-		protected := isProtected(m, &mt)
+		protected := isProtected(m, ask.Rules, &mt)
 		if protected || mt.Type == core.SecretsMountType {
 			mounts = append(mounts, mt)
 		}
@@ -81,8 +65,8 @@ func retainNamespace(m *core.Machine, x *core.ApplyContext, request string, n na
 	if !needed {
 		return false
 	}
-	row := newRetainedRow(m, x, request, n.ID)
-	retain(m, row, mounts)
+	row := newRetainedRow(m, x, ask.Request, n.ID)
+	retain(m, ask.Rules, row, mounts)
 
 	row.Mount, _ = m.Mounts.Get(n.ID.Key(core.TokenMount))
 	n.ReserveStart = namespace.Reserves{}
@@ -106,13 +90,15 @@ func newRetainedRow(m *core.Machine, x *core.ApplyContext, request string, home 
 }
 
 // retain adds enabled mounts with their content and quotas.
-func retain(m *core.Machine, row retainedRow, mounts []mount.Mount) {
+func retain(m *core.Machine, rules []core.RetentionRule, row retainedRow, mounts []mount.Mount) {
 	byPath := map[string]*retainedMount{}
 	for _, mt := range mounts {
 		r := &retainedMount{retainedRow: row, entries: m.Mounts.Storage(mt.UUID), secrets: kvstore.Of(m).Table(mt.UUID)}
 		r.Mount, r.Settings = mt, r.secrets.Config
-		if mt.Type == "ssh" { // one-time passwords end with their leases
-			r.entries = r.entries.DeletePrefix(sshPasswords)
+		for _, rule := range rules {
+			if rule.Type == mt.Type && !rule.Protected { // one-time passwords end with their leases
+				r.entries = r.entries.DeletePrefix(rule.Prefix)
+			}
 		}
 		byPath[mt.Path] = r
 	}

@@ -14,7 +14,9 @@ import (
 
 const issuerKey = storage.KeptPrefix + "issuer/ca"
 
-var disableAuthority = &core.DisableMount{Path: "pki/", Request: "r"}
+var disableAuthority = &core.DisableMount{Path: "pki/", Retention: &core.Retention{Request: "r", Rules: []core.RetentionRule{
+	{Type: "pki", Prefix: storage.KeptPrefix + "issuer/", Protected: true},
+}}}
 
 // enableAuthority enables pki/ with an issuer and the certificate "a".
 func enableAuthority(b *fsmtest.Fixture) fsmtest.Authority {
