@@ -30,7 +30,7 @@ routes:
     data:
       request_id: (string) The ID of the undone request.
       dry_run: (boolean) Whether nothing was changed.
-      time: (time) The time of that request. It is in the year 1 if an undo without an archive is repeated.
+      time: (time) The time of that request. It is in the year 1 for a repeated undo of a request that no archive has.
       returned: (list of undo_group) The things that this undo has brought back.
       already_back: (list of undo_group) The things that were back before.
       stays_away: (list of undo_group) The things that do not return.

@@ -45,11 +45,15 @@ func undoRetained(rq *request.Context, ask fsm.UndoRequest) (report fsm.UndoRepo
 // isBeyondArchive reports whether an undo has failed because the archive lacks the request, or the log since.
 func isBeyondArchive(report *fsm.UndoReport, err error) bool {
 	if err != nil {
-		e, ok := errors.AsType[*fsm.Error](err)
-		return ok && e.Code == fsm.NotFound
+		return isNotArchived(err)
 	}
 	isUnknown := func(g fsm.UndoGroup) bool { return g.Reason == fsm.UndoAwayUnknown }
 	return len(report.Returned)+len(report.AlreadyBack) == 0 && slices.ContainsFunc(report.StaysAway, isUnknown)
+}
+
+func isNotArchived(err error) bool {
+	e, ok := errors.AsType[*fsm.Error](err)
+	return ok && e.Code == fsm.NotFound
 }
 
 // mentionRetained adds a remedy for a retained mount or namespace that the archive keeps away.
@@ -61,7 +65,7 @@ func mentionRetained(report *fsm.UndoReport) {
 	}
 }
 
-// alreadyUndone is the report for the repeat of an undo without an archive. It lacks the time of the request.
+// alreadyUndone is the report for the repeat of an undo that the archive lacks. It lacks the time of the request.
 func alreadyUndone(ask fsm.UndoRequest) fsm.UndoReport {
 	none := []fsm.UndoGroup{}
 	return fsm.UndoReport{

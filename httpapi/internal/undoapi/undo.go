@@ -65,6 +65,9 @@ func undo(rq *request.Context, ask fsm.UndoRequest) (fsm.UndoReport, error) {
 	switch {
 	case ok && rq.Node.Archives():
 		report, err := undoFromArchive(rq, undoer, ask)
+		if isUndone && !isRetained && isNotArchived(err) {
+			return alreadyUndone(ask), nil
+		}
 		if !isRetained {
 			return report, err
 		}
