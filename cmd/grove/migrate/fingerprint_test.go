@@ -168,7 +168,7 @@ func TestLaterRunReplacesTheDefaultsOfGrove(t *testing.T) {
 	}
 	p.writeOld("sys/quotas/rate-limit/q", obj{"rate": 10000})
 	p.writeOld("sys/quotas/config", obj{"rate_limit_exempt_paths": []string{"sys/health"}})
-	p.writeOld("auth/cert/config", obj{"role_cache_size": 10})
+	p.writeOld("auth/cert/config", obj{"enable_identity_alias_metadata": true})
 	p.killAt("/v1/auth/cert/config")
 	p.wantDifferences(p.copy())
 	p.wantEqual("sys/quotas/config", "data.rate_limit_exempt_paths")

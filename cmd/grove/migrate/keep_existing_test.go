@@ -88,7 +88,7 @@ func TestNewMemberIsDisabledWithoutTheDeniesOfItsGroup(t *testing.T) {
 	for name, spoil := range map[string]func(p *pair, staff string){
 		"policy deleted":  func(p *pair, _ string) { p.Delete(root, guardPolicy).Want(204) },
 		"group deleted":   func(p *pair, staff string) { p.Delete(root, staff).Want(204) },
-		"members refused": func(p *pair, _ string) { p.Cleanup(p.intercept("member_entity_ids", 400)) },
+		"members refused": func(p *pair, _ string) { p.Cleanup(p.intercept(`"member_entity_ids":`, 400)) },
 		"name in use": func(p *pair, _ string) {
 			p.Post(root, "identity/entity", obj{"name": "bob"}).Want(200)
 		},
@@ -120,7 +120,7 @@ func TestMemberOfAnEnforcedGroupNeedsASecondFactor(t *testing.T) {
 	for name, prepare := range map[string]func(p *pair, group string){
 		"new member":      func(*pair, string) {},
 		"group deleted":   func(p *pair, group string) { p.Delete(root, "identity/group/id/"+group).Want(204) },
-		"members refused": func(p *pair, _ string) { p.Cleanup(p.intercept("member_entity_ids", 400)) },
+		"members refused": func(p *pair, _ string) { p.Cleanup(p.intercept(`"member_entity_ids":`, 400)) },
 		"known entity":    func(p *pair, _ string) { p.copy() },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -264,7 +264,7 @@ func TestRSAIssuerWaitsForCPU(t *testing.T) {
 		_, err := h(t.Context(), rq)
 		m.Fails(fsm.Unavailable, "busy", err)
 	}
-	busy(writeCA, nil)
+	busy(importIssuer, values{"issuer_name": "rsa"})
 	busy(issueKey, values{"role": "r"})
 	m.Write("issuers/import/rsa", values{"key_bits": int64(2048), "set_default": true})
 	busy(signKey, values{"role": "r", "public_key": userKey})
