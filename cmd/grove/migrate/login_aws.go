@@ -15,6 +15,12 @@ func (m *migration) copyAWSEntry(path string) (outcome, error) {
 	if err := m.checkAWSServerID(path); err != nil {
 		return 0, err
 	}
+	// The inventory does not list configurations, and only this one can be deleted.
+	wasDeleted := present == nil && strings.HasSuffix(path, "/config/client") && m.fingerprintOf(path) != nil
+	if wasDeleted && !m.Overwrite {
+		m.differ(Kept, path, errDeletedInGrove.text)
+		return unchanged, nil
+	}
 	if old.text("access_key") != "" && !present.flag("secret_key_set") {
 		m.note(path, "The old server does not reveal secret_key. Write it, because wildcards and new roles "+
 			"need it; later runs leave the key alone.")

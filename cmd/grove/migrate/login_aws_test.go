@@ -61,3 +61,14 @@ func TestAWSRolesWaitForTheirConfiguration(t *testing.T) {
 	p.run(func(*migrate.Config) {})
 	p.Get(root, "auth/aws/role/web").Want(200)
 }
+
+func TestAWSConfigurationStaysDeleted(t *testing.T) {
+	const path = "auth/aws/config/client"
+	p := newPair(t)
+	p.writeOld("sys/auth/aws", obj{"type": "aws"})
+	p.writeOld(path, obj{"iam_server_id_header_value": "ours"})
+	p.copyExactly()
+	p.Delete(root, path).Want(204)
+	p.wantDifferences(p.copy(), "kept "+path)
+	p.Get(root, path).Want(404)
+}
