@@ -121,18 +121,21 @@ func (c contractCase) holds(fate core.Fate, side core.Side) map[contractWay]bool
 	for _, way := range c.exception {
 		holds[way] = !holds[way]
 	}
-	holds[wayKeepEnded] = holds[waySnapshot] || (takes && c.endsCredential())
+	holds[wayKeepEnded] = holds[waySnapshot] || c.endsCredential()
 	if c.mistake != nil {
 		holds[wayMistake] = holds[wayMoment]
 	}
 	return holds
 }
 
-// endsCredential reports whether a case that takes access away ends a credential, and not a rule.
+// endsCredential reports whether the command ends a credential or a lease, or spends a use.
 func (c contractCase) endsCredential() bool {
-	return slices.ContainsFunc([]string{"token", "revoked_", "leases"}, func(rows string) bool {
-		return strings.HasPrefix(c.probe, rows)
-	})
+	switch c.command().(type) {
+	case *AddCeilings, *ReturnChildren: // they only limit a token
+		return false
+	}
+	ofCredentials := strings.HasPrefix(c.probe, "token") || strings.HasPrefix(c.probe, "revoked_")
+	return (c.effect != effectChanges && ofCredentials) || slices.Equal(c.exception, exceptLeaseEnd)
 }
 
 // shows reports whether the case needs that fate. With a mere change, most fates act like Undone.

@@ -72,9 +72,12 @@ func appRoleCase(m *engineMount) {
 	m.write("role/edited/secret-id", nil)
 	m.write("role/edited/secret-id/destroy", obj{"secret_id": "destroyed"})
 	m.write("login", obj{"role_id": "id", "secret_id": "used"})
-	m.staysRefused("login", obj{"role_id": "id", "secret_id": "used"})
-	m.staysRefused("login", obj{"role_id": "id", "secret_id": "destroyed"})
-	m.holds = append(m.holds, func() { m.write("login", obj{"role_id": "id", "secret_id": "stays"}) })
+	m.holds = append(m.holds, func() {
+		id := m.send("GET", "role/edited/role-id", nil).At("data.role_id") // a snapshot has the earlier one
+		for secret, status := range map[string]int{"used": 400, "destroyed": 400, "stays": 200} {
+			m.Post("", m.path+"login", obj{"role_id": id, "secret_id": secret}).Want(status)
+		}
+	})
 }
 
 func awsCase(m *engineMount) {

@@ -69,7 +69,7 @@ var endings = map[string]func(l credentialLab) (end string, works func() bool){
 		return "unwrap " + token, l.accepts(l.root, "write sys/wrapping/lookup token="+token)
 	},
 	"batch token of a path": func(l credentialLab) (string, func() bool) {
-		l.run("write auth/token/roles/batch orphan=true token_type=batch allowed_policies=default")
+		l.run("write auth/token/roles/batch orphan=true renewable=false token_type=batch allowed_policies=default")
 		token := l.run("token create -role=batch -ttl=1h -field=token")
 		return "lease revoke -prefix auth/token/create/batch", l.accepts(token, "token lookup")
 	},
@@ -130,7 +130,9 @@ func TestARestoreRevivesCredentialsOnlyOnRequest(t *testing.T) {
 			l.run("auth enable approle")
 			ends, checks := map[string]string{}, map[string]func() bool{}
 			for name, prepare := range endings {
-				ends[name], checks[name] = prepare(l)
+				if namespace == "" || name != "rotated key" { // only the root namespace has API keys
+					ends[name], checks[name] = prepare(l)
+				}
 			}
 			_, bystanderWorks := l.newToken("")
 			_, batchBystanderWorks := l.newToken("-type=batch")

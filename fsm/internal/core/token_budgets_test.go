@@ -67,7 +67,7 @@ func TestRestoreRefillsNoTokenBudget(t *testing.T) {
 	b.MustApply(&core.UseToken{Caller: b.As(kept.Hash)})
 	b.MustApply(&core.ResizeBudget{Caller: b.As(b.Root), ID: kept.Budget, Requests: new(uint64(3))})
 	b.MustApply(&core.RevokeToken{Caller: b.As(b.Root), Target: core.Target{Token: ended.Hash}})
-	restore.Merge(backup, b.M, core.Way{})
+	restore.Merge(backup, b.M, core.Way{Revive: true})
 	b.M = backup
 	b.Check()
 	for id, want := range map[token.BudgetID]uint64{kept.Budget: 2, ended.Budget: 4} {

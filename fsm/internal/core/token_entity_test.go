@@ -29,7 +29,7 @@ func TestRestoreKeepsOffboardings(t *testing.T) {
 	later, _ := b.LogIn(mt, "amy")
 	after := b.Clone()
 
-	if report := b.Restore(before, 10); report.Returned != 0 || report.Effects.Changes[len(report.Effects.Changes)-1].Kind != core.ChangeOfOffboarding {
+	if report := b.Revive(before, 10); report.Returned != 0 || report.Effects.Changes[len(report.Effects.Changes)-1].Kind != core.ChangeOfOffboarding {
 		t.Errorf("got %d returned tokens and the changes %+v, want none and a kept offboarding", report.Returned, report.Effects.Changes)
 	}
 	b.WantAlive(false, login, orphan)
@@ -69,7 +69,7 @@ func TestRestoreOfDeletedEntities(t *testing.T) {
 	b.SetDisabled(amy, true)
 	b.MustApply(&entity.DeleteEntities{Caller: b.As(b.Root), IDs: []identity.ID{amy, bob}})
 
-	if report := b.Restore(backup, 10); report.Returned != 2 || len(report.Effects.Returned) != 2 {
+	if report := b.Revive(backup, 10); report.Returned != 2 || len(report.Effects.Returned) != 2 {
 		t.Errorf("got %d returned tokens and the list %+v, want the two of bob", report.Returned, report.Effects.Returned)
 	}
 	b.WantAlive(false, dismissed, orphans[0])

@@ -18,13 +18,24 @@ import (
 // effects.
 func (b *Fixture) Restore(past *core.Machine, limit int) restore.RestoreReport {
 	b.Helper()
+	return b.restore(past, limit, false)
+}
+
+// Revive is Restore for an operator who brings the ended credentials back.
+func (b *Fixture) Revive(past *core.Machine, limit int) restore.RestoreReport {
+	b.Helper()
+	return b.restore(past, limit, true)
+}
+
+func (b *Fixture) restore(past *core.Machine, limit int, revive bool) restore.RestoreReport {
+	b.Helper()
 	present := b.M.Freeze()
 	previewed := RestoreFrozen(b.T, past.Freeze())
 	previewed.SetLayouts(sampleLayouts())
 	past.SetLayouts(sampleLayouts())
-	preview := restore.Merge(previewed, b.M, core.Way{Preview: true})
+	preview := restore.Merge(previewed, b.M, core.Way{Preview: true, Revive: revive})
 	restore.DescribeRestore(previewed, &preview, present, b.At, limit)
-	report := restore.Merge(past, b.M, core.Way{})
+	report := restore.Merge(past, b.M, core.Way{Revive: revive})
 	restore.DescribeRestore(past, &report, present, b.At, limit)
 	if got, want := fmt.Sprint(preview.Returned, *preview.Effects), fmt.Sprint(report.Returned, *report.Effects); got != want {
 		b.Errorf("the preview says %s, the restore %s", got, want)

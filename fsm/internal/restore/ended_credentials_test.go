@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -28,6 +29,12 @@ func TestSnapshotKeepsRevocationsOfTreesAndOfParentsAlone(t *testing.T) {
 	}
 }
 
+// passToHeir makes another cluster, which has restored the snapshot, the state of the fixture.
+func passToHeir(b *fsmtest.Fixture, snapshot *core.Machine) {
+	b.M = fsmtest.RestoreAt(b.T, fsmtest.NewClusterNamed(b.T, "heir", core.ClusterVersion), snapshot, b.At)
+	b.Index = b.M.Index()
+}
+
 func TestOnlyAStateThatDescendsFromTheSnapshotKnowsWhatHasEnded(t *testing.T) {
 	// Each case gets the fixture just after the snapshot. older is an earlier one.
 	for name, c := range map[string]struct {
@@ -37,16 +44,17 @@ func TestOnlyAStateThatDescendsFromTheSnapshotKnowsWhatHasEnded(t *testing.T) {
 		"the same cluster":                {func(*fsmtest.Fixture, *core.Machine) {}, true},
 		"after a restore of the same one": {func(b *fsmtest.Fixture, _ *core.Machine) { b.Restore(b.Clone(), 0) }, true},
 		"after a restore of an older one": {func(b *fsmtest.Fixture, older *core.Machine) { b.Restore(older, 0) }, false},
-		"an older disk":                   {func(b *fsmtest.Fixture, older *core.Machine) { b.M = older }, false},
+		"an older disk":                   {func(b *fsmtest.Fixture, older *core.Machine) { b.M, b.Index = older, older.Index() }, false},
 		"a cluster that has taken it over": {func(b *fsmtest.Fixture, _ *core.Machine) {
-			b.M = fsmtest.RestoreAt(b.T, fsmtest.NewClusterNamed(b.T, "heir", core.ClusterVersion), b.M, b.At)
+			passToHeir(b, b.M)
 		}, true},
 		"a cluster that has taken an older one over": {func(b *fsmtest.Fixture, older *core.Machine) {
-			b.M = fsmtest.RestoreAt(b.T, fsmtest.NewClusterNamed(b.T, "heir", core.ClusterVersion), older, b.At)
+			passToHeir(b, older)
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := fsmtest.NewCurrentFixture(t)
+			b.MustApply(&core.AddKey{Key: keyring.Key{Term: 1, Seal: keyring.SealID{1}, Sealed: []byte("k")}})
 			leaked := b.CreateToken(b.Root, nil)
 			older := b.Clone()
 			b.MustApply(&core.Tick{})

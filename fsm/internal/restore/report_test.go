@@ -24,7 +24,7 @@ func TestRestoreLocksReturningDescendants(t *testing.T) {
 	past := b.Clone()
 	b.MustApply(&core.RevokeToken{Caller: b.As(b.Root), Target: core.Target{Token: team}})
 	b.MustApply(&core.PutLock{Lock: core.Lock{Name: "a", Filter: `meta.team == "a"`, Dialect: b.M.FilterDialect(), Descendants: true}})
-	if got := b.Restore(past, 10).Effects.Returned; len(got) != 2 || !got[0].Locked || !got[1].Locked {
+	if got := b.Revive(past, 10).Effects.Returned; len(got) != 2 || !got[0].Locked || !got[1].Locked {
 		t.Errorf("returned %+v, want the team's token and its child, both locked", got)
 	}
 }
@@ -50,7 +50,7 @@ func TestRestoreReportsWhatItReopens(t *testing.T) {
 	b.MustApply(&core.PutSetting{Entry: setting.Entry{Key: "gateway/shop"}})
 
 	var got []string
-	for _, c := range b.Restore(past, 10).Effects.Changes {
+	for _, c := range b.Revive(past, 10).Effects.Changes {
 		got = append(got, fmt.Sprint(c.Effect, " ", c.Names))
 	}
 	for _, want := range []string{
@@ -85,7 +85,7 @@ func TestRestoreListsTokens(t *testing.T) {
 	named(b.Root, "later", time.Hour, 0)
 	b.At = b.At.Add(2 * time.Minute)
 
-	report := b.Restore(past, 3)
+	report := b.Revive(past, 3)
 	var got []string
 	for _, r := range slices.Concat(report.Effects.Returned, report.Effects.Extended) {
 		got = append(got, fmt.Sprint(r.DisplayName, " ", r.Locked, " ", r.UsesLeft))

@@ -2,6 +2,7 @@ package check
 
 import (
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/test/chaos/history"
 )
@@ -28,7 +29,7 @@ func TestRestores(t *testing.T) {
 		"the audit finds a later token":   {restored().create(4, 0, 0, yes, 120, 130).audit(300, append(all, history.Row{Token: 4})...), "restore", caseRestore},
 		"a later revocation is undone":    {restored().revoke(1, 0, yes, 120, 130).use(2, 0, no, 140, 150).use(2, 0, yes, 220, 230), "P3, lin", caseEndedSince},
 		"a later revocation stays":        {restored().revoke(1, 0, yes, 120, 130).use(2, 0, no, 220, 230), "", caseEndedSince},
-		"a revoked path works again":      {restored().prefix(rolePath, yes, 120, 130).use(2, 0, yes, 220, 230), "P3, lin", caseEndedSince},
+		"a revoked path works again":      {restored().createAt(rolePath, 4, 0, 0, time.Hour, yes, 20, 30).prefix(rolePath, yes, 120, 130).use(4, 0, yes, 220, 230), "P3, lin", caseEndedSince},
 		"the audit finds a revoked token": {restored().revoke(3, 0, yes, 120, 130).audit(300, all...), "P3", caseRestore},
 		"an earlier revocation stays":     {restored().revoke(1, 0, yes, 20, 30).use(2, 0, no, 220, 230), "", caseStillDead},
 		"an earlier one is undone":        {restored().revoke(1, 0, yes, 20, 30).use(2, 0, yes, 220, 230), "P3, lin", caseStillDead},

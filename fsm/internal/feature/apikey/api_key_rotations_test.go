@@ -101,7 +101,7 @@ func TestRestoreNamesTheTokensWhoseKeysReturn(t *testing.T) {
 				b.MustApply(step())
 				want = []string{"token_key reverts " + string(fsmtest.MustLookup(b, h).Accessor)}
 			}
-			fsmtest.WantChanges(t, b.Restore(past, 10), want...)
+			fsmtest.WantChanges(t, b.Revive(past, 10), want...)
 		})
 	}
 }

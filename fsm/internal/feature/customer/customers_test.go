@@ -356,7 +356,7 @@ func TestRestoreKeepsKeysInTheirCustomers(t *testing.T) {
 	b.M.Tokens.Forest.Reclaim(100)
 	b.MustApply(joinCommand(plain, "acme"))
 	b.MustApply(joinCommand(limited, "acme"))
-	restore.Merge(backup, b.M, core.Way{})
+	restore.Merge(backup, b.M, core.Way{Revive: true})
 	b.M = backup
 	b.Check()
 	b.SnapshotAndRestore()

@@ -292,7 +292,7 @@ func TestRestoreKeepsEveryAccountOfADisabledEntityOut(t *testing.T) {
 			backup := b.Clone()
 			entity, at, user := change(b, mt, bob)
 			b.SetDisabled(entity, true)
-			b.Restore(backup, 0)
+			b.Revive(backup, 0)
 			b.SnapshotAndRestore()
 			b.WantStanding(identity.Disabled, login)
 			b.WantRefused(core.Forbidden, "permission denied", b.EntityLogin(mt, "bob"))

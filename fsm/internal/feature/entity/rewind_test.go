@@ -67,7 +67,7 @@ func TestSnapshotAfterARewindKeepsADeletedEntityDisabled(t *testing.T) {
 				rw.Continue(b.M, false)
 			}
 			b.Rewind(rw)
-			b.Restore(saved, 10)
+			b.Revive(saved, 10)
 			b.WantAlive(tc.wantAlive, h)
 			if e, _ := b.M.Identities().Entity(id); e.Disabled == tc.wantAlive {
 				t.Errorf("got disabled %v, want the opposite", e.Disabled)

@@ -341,7 +341,7 @@ func TestRestoreKeepsCertificatesAndRevocations(t *testing.T) {
 		&core.RevokeToken{Caller: a.As(a.Root), Target: core.Target{Token: returns}},
 	})
 	before := a.List().Version
-	changes := a.Restore(backup, 10).Effects.Changes
+	changes := a.Revive(backup, 10).Effects.Changes
 	a.WantListed("new, lease lost", "new, revoked", "new, token lost", "old, lease revoked", "old, revoked", "old, token revoked")
 	a.WantRevoked(false, "old", "new", "new, free")
 	if a.WantDue(); a.List().Version <= before {
