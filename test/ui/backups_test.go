@@ -39,4 +39,9 @@ func TestBackups(t *testing.T) {
 	u.get("/ui/backups/delete"+query).want(200, "The existing ones stay")
 	u.post("/ui/backups/delete"+query, url.Values{}).want(200, "Deleted the schedule")
 	u.get("/ui/backups").want(200, "No scheduled backups")
+
+	daily := entries{"name": "daily", "storage_type": "local", "path_prefix": "/dev/null/backups"}
+	u.submit(u.get("/ui/backups/new"), daily).want(200, "Saved the schedule daily")
+	u.get("/ui/backups/edit?name=daily").want(200, `value="7"`)
+	u.post("/ui/backups/delete?name=daily", url.Values{}).want(200, "Deleted the schedule")
 }
