@@ -35,7 +35,7 @@
 // An encrypted snapshot has the same layout, and these rows:
 //
 //	header   only the cluster version
-//	kind 0   the Envelope, in the first block
+//	kind 0   the Label, in the first block
 //	kind 0*  pieces of a ciphertext, which decrypts to a plain snapshot
 //
 // Inspect verifies it without a key, and Read fails with ErrEncrypted. Package cluster/archive has the

@@ -20,9 +20,9 @@ var ErrEncrypted = errors.New("the snapshot is encrypted: restore it on a cluste
 // rowEncrypted is the kind of the rows that follow the header in an encrypted snapshot. No state has it.
 const rowEncrypted fsm.RowKind = 0
 
-// Envelope is the part of an encrypted snapshot that needs no key. The CBOR keys are in files: never
+// Label is the part of an encrypted snapshot that needs no key. The CBOR keys are in files: never
 // reuse one.
-type Envelope struct {
+type Label struct {
 	ClusterID      string        `cbor:"1,keyasint"`
 	ClusterVersion uint32        `cbor:"2,keyasint"`
 	Index          uint64        `cbor:"3,keyasint"`
@@ -33,12 +33,12 @@ type Envelope struct {
 }
 
 // WriteEncrypted writes an encrypted snapshot with the ciphertext that write produces.
-func WriteEncrypted(w io.Writer, e Envelope, write func(io.Writer) error) error {
-	header, err := cbor.Marshal(fsm.HeaderRow{Version: e.ClusterVersion})
+func WriteEncrypted(w io.Writer, l Label, write func(io.Writer) error) error {
+	header, err := cbor.Marshal(fsm.HeaderRow{Version: l.ClusterVersion})
 	if err != nil {
 		return err
 	}
-	envelope, err := cbor.Marshal(e)
+	label, err := cbor.Marshal(l)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func WriteEncrypted(w io.Writer, e Envelope, write func(io.Writer) error) error 
 			return err
 		}
 		rows := ciphertextWriter{add}
-		if _, err := rows.Write(envelope); err != nil {
+		if _, err := rows.Write(label); err != nil {
 			return err
 		}
 		return write(rows)
@@ -70,12 +70,12 @@ func isEncrypted(rows []row) bool {
 	return len(rows) > 1 && rows[0].kind == fsm.RowHeader && rows[1].kind == rowEncrypted
 }
 
-// Open reads the start of a snapshot or an archive. For an encrypted snapshot it returns the envelope
+// Open reads the start of a snapshot or an archive. For an encrypted snapshot it returns the label
 // and a reader of the ciphertext, which returns io.EOF only after it has verified the checksums.
 //
-// For any other input the envelope is nil, and the reader is like that of Unpack. Damage and I/O errors
+// For any other input the label is nil, and the reader is like that of Unpack. Damage and I/O errors
 // thus reach whoever reads on.
-func Open(r io.Reader) (*Envelope, io.Reader, error) {
+func Open(r io.Reader) (*Label, io.Reader, error) {
 	z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBlock))
 	if err != nil {
 		return nil, nil, fmt.Errorf("opening zstd: %w", err)
@@ -86,12 +86,12 @@ func Open(r io.Reader) (*Envelope, io.Reader, error) {
 		return nil, io.MultiReader(file.stopRecording(), file), nil
 	}
 	file.stopRecording()
-	e := new(Envelope)
-	if err := cbor.Unmarshal([]byte(c.rows[1].body), e); err != nil {
-		return nil, nil, fmt.Errorf("%w: envelope: %w", ErrCorrupt, err)
+	l := new(Label)
+	if err := cbor.Unmarshal([]byte(c.rows[1].body), l); err != nil {
+		return nil, nil, fmt.Errorf("%w: label: %w", ErrCorrupt, err)
 	}
 	c.rows = c.rows[2:]
-	return e, c, nil
+	return l, c, nil
 }
 
 // rewinder records the start of a stream, and repeats the first error.

@@ -27,12 +27,12 @@ import (
 // its own backups. The data key must not lead to the seal key, because restores share data keys among
 // clusters.
 type Backup struct {
-	snapshot.Envelope
+	snapshot.Label
 	keys    backupKeys
 	fileKey seal.DiskKey // zero while the backup is locked
 }
 
-// backupKeys is the CBOR in snapshot.Envelope.Keys.
+// backupKeys is the CBOR in snapshot.Label.Keys.
 type backupKeys struct {
 	SealKey   keyring.SealID `cbor:"1,keyasint"`
 	Files     []keyFile      `cbor:"2,keyasint"`
@@ -48,13 +48,13 @@ type DataKeys interface {
 	Open(sealed, context []byte) ([]byte, error)
 }
 
-// NewBackup returns a Backup that is ready for Write. It fills in e.Keys.
-func NewBackup(e snapshot.Envelope, o Openers, dataKeys DataKeys) (*Backup, error) {
+// NewBackup returns a Backup that is ready for Write. It fills in l.Keys.
+func NewBackup(l snapshot.Label, o Openers, dataKeys DataKeys) (*Backup, error) {
 	key, err := seal.NewKey(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	b := &Backup{Envelope: e, fileKey: seal.DiskKey(key)}
+	b := &Backup{Label: l, fileKey: seal.DiskKey(key)}
 	b.keys = backupKeys{
 		SealKey: o.Key.ID(), Files: o.files(), BySealKey: seal.DiskKey(o.Key).Encrypt(key[:], fileKeyContext),
 	}
@@ -65,7 +65,7 @@ func NewBackup(e snapshot.Envelope, o Openers, dataKeys DataKeys) (*Backup, erro
 	return b, err
 }
 
-// context binds the ciphertext to the facts that the envelope shows in clear.
+// context binds the ciphertext to the facts that the label shows in clear.
 func (b *Backup) context() string {
 	return fmt.Sprintf("backup\x00%q %d %d %d %d", b.ClusterID, b.ClusterVersion, b.Index, int64(b.At), b.LiveTokens)
 }
@@ -75,7 +75,7 @@ func (b *Backup) Write(w io.Writer, write func(io.Writer) error) error {
 	if b.fileKey.IsZero() { // the zero key would not encrypt
 		return ErrLocked
 	}
-	return snapshot.WriteEncrypted(w, b.Envelope, func(w io.Writer) error {
+	return snapshot.WriteEncrypted(w, b.Label, func(w io.Writer) error {
 		stream := b.fileKey.NewWriter(w, b.context())
 		if err := write(stream); err != nil {
 			return err
@@ -84,20 +84,20 @@ func (b *Backup) Write(w io.Writer, write func(io.Writer) error) error {
 	})
 }
 
-// OpenBackup is snapshot.Open with a locked Backup in place of the envelope.
+// OpenBackup is snapshot.Open with a locked Backup in place of the label.
 func OpenBackup(r io.Reader) (*Backup, io.Reader, error) {
-	e, content, err := snapshot.Open(r)
-	if e == nil {
+	l, content, err := snapshot.Open(r)
+	if l == nil {
 		return nil, content, err
 	}
-	b, err := ParseBackup(*e)
+	b, err := ParseBackup(*l)
 	return b, content, err
 }
 
-// ParseBackup returns the locked Backup of an envelope.
-func ParseBackup(e snapshot.Envelope) (*Backup, error) {
-	b := &Backup{Envelope: e}
-	if err := cbor.Unmarshal(e.Keys, &b.keys); err != nil {
+// ParseBackup returns the locked Backup of a label.
+func ParseBackup(l snapshot.Label) (*Backup, error) {
+	b := &Backup{Label: l}
+	if err := cbor.Unmarshal(l.Keys, &b.keys); err != nil {
 		return nil, fmt.Errorf("%w: its keys: %w", snapshot.ErrCorrupt, err)
 	}
 	return b, nil

@@ -58,7 +58,7 @@ func newSampleBackup(t *testing.T) sampleBackup {
 	escrow, err := seal.Keys{Current: s.sealKey}.Escrow(recipient.Keys.PublicKey)
 	check(err)
 	openers := archive.Openers{Key: s.sealKey, Unseal: []archive.UnsealOpener{{Recipient: recipient, Escrow: escrow}}}
-	b, err := archive.NewBackup(snapshot.Envelope{ClusterID: "c", ClusterVersion: fsm.ClusterVersion, Index: 7}, openers, s.dataKey)
+	b, err := archive.NewBackup(snapshot.Label{ClusterID: "c", ClusterVersion: fsm.ClusterVersion, Index: 7}, openers, s.dataKey)
 	check(err)
 	var file bytes.Buffer
 	check(snapshot.Pack(&file, time.Unix(0, 0), func(w io.Writer) error {
@@ -145,6 +145,6 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 		return unlock(b)
 	})
 	if !errors.Is(err, snapshot.ErrCorrupt) {
-		t.Errorf("an altered envelope: got %v, want ErrCorrupt", err)
+		t.Errorf("an altered label: got %v, want ErrCorrupt", err)
 	}
 }

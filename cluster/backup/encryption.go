@@ -43,7 +43,7 @@ func (svc *Service) newEncryption(f *fsm.Frozen, sealKey keyring.SealID) (*archi
 	if o.Key.ID() != sealKey {
 		return nil, errors.New("the seal key was rotated meanwhile")
 	}
-	return archive.NewBackup(snapshot.Envelope{
+	return archive.NewBackup(snapshot.Label{
 		ClusterID: h.ClusterID, ClusterVersion: h.Version, Index: h.Index, At: h.At, LiveTokens: f.TokenCount(h.At),
 	}, *o, svc.cfg.Keys)
 }
@@ -61,7 +61,7 @@ func (svc *Service) openUpload(
 		return content, nil, nil
 	}
 	if !b.UnlockWithDataKeys(svc.cfg.Keys) {
-		if err := svc.checkEnvelope(ctx, b, o); err != nil {
+		if err := svc.checkLabel(ctx, b, o); err != nil {
 			return nil, nil, err
 		}
 		switch err := svc.cfg.Seals.UnlockBackup(ctx, b); {
@@ -84,9 +84,9 @@ func (svc *Service) openUpload(
 	return content, nil, nil
 }
 
-// checkEnvelope is the part of checkRestorable that needs no key, for a backup whose data key this cluster
+// checkLabel is the part of checkRestorable that needs no key, for a backup whose data key this cluster
 // lacks. It spares the key holders a restore that is going to be refused.
-func (svc *Service) checkEnvelope(ctx context.Context, b *archive.Backup, o fsm.RestoreOptions) (err error) {
+func (svc *Service) checkLabel(ctx context.Context, b *archive.Backup, o fsm.RestoreOptions) (err error) {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return err
 	}

@@ -34,8 +34,8 @@ const pendingLifetime = 24 * time.Hour
 
 // pendingHeader describes a restore that waits for unseal keys. The JSON names are on disk.
 type pendingHeader struct {
-	Envelope snapshot.Envelope  `json:"envelope"`
-	Options  fsm.RestoreOptions `json:"options"`
+	Label   snapshot.Label     `json:"label"`
+	Options fsm.RestoreOptions `json:"options"`
 	// The restore is void after Expires, and once another restore has raised StoreEpoch.
 	Expires    time.Time `json:"expires"`
 	StoreEpoch uint64    `json:"store_epoch"`
@@ -62,7 +62,7 @@ func (svc *Service) storeEpoch() (epoch uint64) {
 // awaitKeys makes a locked backup the pending restore of this node, in place of any other.
 func (svc *Service) awaitKeys(b *archive.Backup, ciphertext io.Reader, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
 	h := pendingHeader{
-		Envelope: b.Envelope, Options: o, Expires: svc.cfg.Now().Add(pendingLifetime), StoreEpoch: svc.storeEpoch(),
+		Label: b.Label, Options: o, Expires: svc.cfg.Now().Add(pendingLifetime), StoreEpoch: svc.storeEpoch(),
 	}
 	head, err := json.Marshal(h)
 	if err != nil {
@@ -129,7 +129,7 @@ func (svc *Service) pendingBackup() *archive.Backup {
 		p.loaded = true
 		err := svc.readPending(func(h pendingHeader, _ io.Reader) (err error) {
 			p.header = h
-			p.backup, err = archive.ParseBackup(h.Envelope)
+			p.backup, err = archive.ParseBackup(h.Label)
 			return err
 		})
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -208,7 +208,7 @@ func (svc *Service) completePending(ctx context.Context, keys []string) error {
 		return fsm.Errorf(fsm.Invalid, "the snapshot is not restored, because another restore has followed its upload")
 	}
 	return svc.readPending(func(h pendingHeader, ciphertext io.Reader) error {
-		b, err := archive.ParseBackup(h.Envelope)
+		b, err := archive.ParseBackup(h.Label)
 		if err == nil {
 			err = b.Unlock(ctx, archive.Keys{Unseal: keys})
 		}

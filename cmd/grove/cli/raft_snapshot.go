@@ -176,7 +176,7 @@ func (s *session) inspectSnapshot(flags *s3Flags, keys *snapshotKeysFlag, file s
 	}
 	info, m, err := snapshot.ReadInfo(content)
 	if errors.Is(err, snapshot.ErrEncrypted) && source.backup != nil {
-		return s.printEnvelope(source.backup, info, size)
+		return s.printLabel(source.backup, info, size)
 	}
 	if err == nil && source.unlocked { // the SHA-256 stays that of `snapshot save`
 		var outer snapshot.Info
@@ -189,8 +189,8 @@ func (s *session) inspectSnapshot(flags *s3Flags, keys *snapshotKeysFlag, file s
 	return s.printSnapshotSummary(info, m, size)
 }
 
-// printEnvelope prints what an encrypted snapshot shows without its keys.
-func (s *session) printEnvelope(b *archive.Backup, info snapshot.Info, size int64) error {
+// printLabel prints what an encrypted snapshot shows without its keys.
+func (s *session) printLabel(b *archive.Backup, info snapshot.Info, size int64) error {
 	return s.printSnapshotFields(map[string]any{
 		"id": fmt.Sprintf("%s-%d", b.ClusterID, b.Index), "size": size, "index": b.Index, "version": info.Version,
 		"cluster_version": b.ClusterVersion, "time": b.At.Time().UTC().Format(time.RFC3339Nano),
