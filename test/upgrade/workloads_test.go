@@ -14,7 +14,7 @@ import (
 // makes.
 var workloads = []func(l *load, name string, round int){
 	tokenTrees, limitedTokens, batchTokens, locks, revocationsByFilter, gatewayChecks, policiesAndRoles, logins,
-	wrappedAnswers, largeTokens, secrets, approvals, signIns, lockEscapes,
+	wrappedAnswers, largeTokens, secrets, approvals, signIns, lockEscapes, disabledKeys,
 }
 
 // prepare writes the configuration that the workloads share.
@@ -300,6 +300,17 @@ func secrets(l *load, name string, _ int) {
 	l.write("sys/grove/kv/move", fields{"from": "secret/" + name + "/", "to": "secret/moved/" + name + "/"})
 	l.expect(expectation{"a moved secret", get("secret/data/moved/"+name+"/db", l.root), 200, map[string]string{"data": "map[password:" + name + "]"}})
 	l.expect(expectation{what: "the old name of a moved secret", read: get("secret/data/"+name+"/db", l.root), status: 404})
+}
+
+// disabledKeys disables a mount with a protected key, which only an upgraded cluster retains.
+func disabledKeys(l *load, name string, _ int) {
+	mount := "keys-" + name
+	if l.send(post("sys/mounts/"+mount, l.root, fields{"type": "transit"}), 204, 400).Status != 204 {
+		return // the cluster version has no transit yet
+	}
+	l.write(mount+"/keys/orders", fields{})
+	l.send(request{method: http.MethodDelete, path: "sys/mounts/" + mount, token: l.root}, 204)
+	l.send(get(mount+"/keys/orders", l.root), 404)
 }
 
 // approvedRequest names the only expectation that a restore changes.
