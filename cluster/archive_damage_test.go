@@ -261,6 +261,8 @@ func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
 		})
 	}
 	abandon := func() {
+		// A later change of the configuration would end the mark, and make a real command start again.
+		harness.Await(t, "the primary to expect its standby", func() bool { return expectsStandby(c.Leader()) })
 		if err := c.Any().AbandonArchive(ctx); err != nil {
 			t.Fatal(err)
 		}
