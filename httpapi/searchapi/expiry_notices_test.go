@@ -104,6 +104,25 @@ func TestRehearsalSendsNoNotice(t *testing.T) {
 	prodToken(s.Server, "soon", "30m")
 	s.Store.Leader.BeginRehearsal()
 	s.Store.Replica.BeginRehearsal()
+	wantNoNotice(t, s)
+}
+
+func TestCopySendsNoticesAfterItsTakeover(t *testing.T) {
+	s, _ := newNoticeServer(t)
+	prodToken(s.Server, "soon", "30m")
+	for _, m := range []*fsm.Machine{s.Store.Leader, s.Store.Replica} {
+		standby, err := m.Freeze().Thaw()
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.MergePromoted(standby, fsm.Succession{Unfenced: true})
+	}
+	wantNoNotice(t, s)
+	s.Post(rootID, "sys/grove/take-over", nil).Want(204)
+	s.RunNotifierUntil(noticesSent(1))
+}
+
+func wantNoNotice(t *testing.T, s *apitest.AuditedServer) {
 	end := time.Now().Add(200 * time.Millisecond) // the notifier looks each millisecond
 	s.RunNotifierUntil(func(n *fsm.NoticeState) bool {
 		if n.Sent > 0 {
