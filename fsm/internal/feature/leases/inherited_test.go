@@ -47,7 +47,7 @@ func (b *original) becomeCopy() {
 
 func (b *original) pass(d time.Duration) {
 	b.At = b.At.Add(d)
-	b.MustApply(&core.Tick{})
+	b.MustApply(&core.ExpireTokens{Limit: 10})
 	b.MustApply(&core.Tick{})
 }
 
