@@ -29,7 +29,7 @@ func TestDiagnoseFindsARestoredCopy(t *testing.T) {
 			o := newOperator(start(t, 1, staticSeal, pluginDirectoryOption(dir)))
 			o.shell.RunChecked(restore + " -rehearsal -take-over # refused: a rehearsal cannot take over\n")
 			o.shell.RunChecked(restore + " -dry-run # prints: THIS IS A COPY\n")
-			o.shell.RunChecked(restore + " # prints: grove operator take-over\n")
+			o.shell.RunChecked(restore + " 2>&1 # prints: grove operator take-over\n")
 			o.Root = production.Root
 			o = newOperator(o.cluster)
 			o.Restart(o.Nodes[0])
@@ -44,7 +44,7 @@ func TestDiagnoseFindsARestoredCopy(t *testing.T) {
 			o.shell.RunChecked("grove read p/fault fault=crash # refused: the outcome of the request is unknown\n")
 			o.AwaitStatus(200, o.Nodes[0], "GET", "auth/token/lookup-self", adoptable, nil)
 
-			o.shell.RunChecked(restore + " -take-over # prints: LEASES END HERE TOO\n")
+			o.shell.RunChecked(restore + " -take-over 2>&1 # prints: LEASES END HERE TOO\n")
 			if out := o.WantOutput(o.Nodes[0], 0, "", "status"); strings.Contains(out, "Restored Copy") {
 				t.Errorf("got the status\n%s\nwant no copy after -take-over", out)
 			}
