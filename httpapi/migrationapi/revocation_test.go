@@ -76,6 +76,29 @@ func TestRehearsalLeavesTheOldServerAlone(t *testing.T) {
 	}
 }
 
+func TestCopyAsksTheOldServerAfterItsTakeover(t *testing.T) {
+	p := newFullPair(t)
+	adopted := p.oldToken()
+	p.Get(adopted, lookupSelf).Want(200)
+	for _, m := range []*fsm.Machine{p.Store.Leader, p.Store.Replica} {
+		standby, err := m.Freeze().Thaw()
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.MergePromoted(standby, fsm.Succession{Complete: true, Unfenced: true})
+	}
+	before := p.requests.Load()
+	p.Post(root, "auth/token/revoke", obj{"token": adopted}).Advises("is sent again")
+	if err := p.check(); err == nil || p.requests.Load() != before {
+		t.Errorf("got %d requests and the error %v, want none and a refusal", p.requests.Load()-before, err)
+	}
+	p.Post(root, "sys/grove/take-over", nil).Want(204)
+	if err := p.check(); err != nil {
+		t.Fatal(err)
+	}
+	p.old.Get(adopted, lookupSelf).Want(403)
+}
+
 func TestRevocationThatIsNotPassedOn(t *testing.T) {
 	p := newFullPair(t)
 	parent, _, children := p.oldFamily()

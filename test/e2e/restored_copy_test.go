@@ -9,14 +9,13 @@ import (
 	"github.com/tokengrove/grove/test/plugintest"
 )
 
-// Each restore of another cluster makes a copy, which runs no secrets plugin and asks no old server until it takes over.
+// Each restore of another cluster makes a copy, which runs no secrets plugin until it takes over.
 func TestDiagnoseFindsARestoredCopy(t *testing.T) {
 	t.Parallel()
 	dir, archive, file := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "backup.snap")
-	b, old := plugintest.Install(t, dir), start(t, 1)
+	b := plugintest.Install(t, dir)
 	production := newOperator(start(t, 1, staticSeal, pluginDirectoryOption(dir)))
 	production.run(fmt.Sprintf("grove plugin register -sha256=%s secret %s; grove secrets enable -path=p %[2]s", b.SHA256, b.Command))
-	production.Write("sys/grove/migration/adoption", map[string]any{"address": old.Nodes[0].URL, "token": old.Root, "duration": "1h"})
 	production.run("grove operator archive enable " + archive)
 	production.AwaitShipped()
 	production.run("grove operator raft snapshot save " + file)
@@ -36,13 +35,10 @@ func TestDiagnoseFindsARestoredCopy(t *testing.T) {
 			f := o.awaitFinding("is a restored copy")
 			o.shell.RunChecked("grove status # prints: Restored Copy\n")
 			o.shell.RunChecked("grove read p/fault fault=crash # refused: grove operator take-over\n")
-			adoptable := old.Create(old.Nodes[0], old.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
-			o.Expect(503, o.Nodes[0], "GET", "auth/token/lookup-self", adoptable, nil)
 
 			o.run(f.Commands[0])
 			o.awaitEnd("is a restored copy")
 			o.shell.RunChecked("grove read p/fault fault=crash # refused: the outcome of the request is unknown\n")
-			o.AwaitStatus(200, o.Nodes[0], "GET", "auth/token/lookup-self", adoptable, nil)
 
 			o.shell.RunChecked(restore + " -take-over 2>&1 # prints: LEASES END HERE TOO\n")
 			if out := o.WantOutput(o.Nodes[0], 0, "", "status"); strings.Contains(out, "Restored Copy") {
