@@ -171,7 +171,7 @@ func TestScriptKeepsItsFilesInTheFolderOfRaft(t *testing.T) {
 	c.await(answers)
 	c.sh(unseal)
 	c.want(readSecret, "hello")
-	c.sh("chmod 600 /vault/data/credentials.json")
+	c.sh("chown root /vault/data/credentials.json; chmod 600 /vault/data/credentials.json") // unsealing replaces it
 	c.restart()
 	c.wantExit("1")
 }
