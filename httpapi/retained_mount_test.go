@@ -91,7 +91,7 @@ func TestRetainedMountLosesItsOneTimePasswords(t *testing.T) {
 	root.finishReclaiming()
 	root.post("sys/grove/undo/"+id, nil).Refused(503, "still being revoked")
 	for _, lease := range root.s.RevocationQueue() {
-		root.s.Apply(&fsm.RevokeForce{Prefix: lease})
+		root.s.Apply(&fsm.FinishRevocation{ID: lease, Turn: 1})
 	}
 	root.finishReclaiming()
 	root.wantUndo(id, "names:[ssh/]")
