@@ -6,11 +6,21 @@
 seal_file=/etc/grove-seal/seal.hcl
 
 # has_own_setup reports whether an override brings a seal or a whole configuration, or keeps the data where
-# read_volumes cannot see a cluster. Compose 1 and 2 print mounts in different forms.
+# read_volumes cannot see a cluster.
 has_own_setup() {
-	local usual="- grove[1-6]:/data|source: grove[1-6] target: /data|name: ${project}_grove[1-6]"
-	local seal='_SEAL_TYPE:|/etc/grove(/seal[^/ ]*)?[: ]' data='(:|target: )/data[: ]|grove[1-6]: (external|name):'
-	[[ $("${compose[@]}" config 2>/dev/null | tr -s ' \n' ' ' | sed -E "s#$usual#-#g") =~ $seal|$data ]]
+	# These patterns match the lines of docker-compose.yml itself. Compose 1 and 2 print mounts in different forms.
+	local usual_mount='- grove[1-6]:/data|source: grove[1-6] target: /data'
+	local usual_volume_name="name: ${project}_grove[1-6]"
+	# These patterns match what an override adds.
+	local seal_variable='_SEAL_TYPE:'
+	local seal_or_config_mount='/etc/grove(/seal[^/ ]*)?[: ]'
+	local data_mount='(:|target: )/data[: ]'
+	local foreign_volume='grove[1-6]: (external|name):'
+
+	local one_line rest
+	one_line=$("${compose[@]}" config 2>/dev/null | tr -s ' \n' ' ') || true # "up" reports an invalid file
+	rest=$(sed -E "s#$usual_mount|$usual_volume_name#-#g" <<<"$one_line")
+	[[ $rest =~ $seal_variable|$seal_or_config_mount|$data_mount|$foreign_volume ]]
 }
 
 # generate_seal CONTAINER writes a seal with a new key to the volume that the container mounts.

@@ -3,7 +3,7 @@
 # The block is no part of the sample, because an upgrade would then bring it to a node without the key.
 # shellcheck shell=sh
 
-key=/etc/grove/seal.key
+key=/etc/grove/static-seal.key
 
 # needs_seal is false for a node of an earlier installation that had no key, and for a seal in variables.
 needs_seal() {

@@ -46,8 +46,9 @@ func TestOnlyAFirstInstallationGeneratesAKey(t *testing.T) {
 		"a seal in a comment":     {values: `extraConfig: '# seal "awskms" {}'`, want: "new", note: copyIt},
 		"an upgrade":              {in: situation{objects: kept, upgrade: true}, want: "same", note: copyIt},
 		"after an uninstallation": {in: situation{objects: kept}, want: "same", note: copyIt},
-		"a change to another seal": {
-			values: `extraConfig: 'seal "awskms" {}'`, in: situation{objects: kept, upgrade: true}, want: "same", note: copyIt,
+		"a change from another seal": {
+			values: `extraConfig: 'seal "awskms" { disabled = true }'`,
+			in:     situation{objects: kept, upgrade: true}, want: "same", note: copyIt,
 		},
 		"the operator's secret":     {in: situation{objects: own}, want: "none", note: copyIt},
 		"an upgrade without a seal": {in: situation{upgrade: true}, want: "none"},
@@ -77,6 +78,23 @@ func TestOnlyAFirstInstallationGeneratesAKey(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestASecondActiveSealIsRefused(t *testing.T) {
+	for stored, wantRefusal := range map[string]bool{
+		`seal "static" {}`:                  true,
+		`seal "static" { disabled = true }`: false,
+		"":                                  false,
+	} {
+		in := situation{objects: release{&corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: sealSecret, Namespace: namespace},
+			Data:       map[string][]byte{"seal.hcl": []byte(stored)},
+		}}}
+		_, _, err := tryRenderChart(chartDir, "v1.37.0", "grove", `extraConfig: 'seal "awskms" {}'`, in)
+		if (err != nil) != wantRefusal || (err != nil && !strings.Contains(err.Error(), "only one seal can be active")) {
+			t.Errorf("with the secret %q: got %v, want a refusal: %v", stored, err, wantRefusal)
+		}
 	}
 }
 

@@ -179,7 +179,7 @@ func (s *sealConfig) checkStored(dataDir string) error {
 	}
 	return fmt.Errorf("configuration: a seal %q encrypts the keys in %s, "+
 		"so the node does not start without that block. "+
-		"To change or remove a seal, keep its block with disabled = true for one start", stored, dataDir)
+		"Put the block back. To change or remove a seal, keep its block with disabled = true for one start", stored, dataDir)
 }
 
 // hasServiceFor reports whether a block has the type of the present or a former key service of f.

@@ -84,9 +84,9 @@ func TestPackagesAddTheSampleOnlyToAnEmptyFolder(t *testing.T) {
 		upgrade      bool
 		before, want string // the files in /etc/grove
 	}{
-		{false, "", "grove.hcl seal.key"},
-		{false, "tls.crt", "grove.hcl seal.key tls.crt"},
-		{false, "seal.key", "grove.hcl seal.key"},
+		{false, "", "grove.hcl static-seal.key"},
+		{false, "tls.crt", "grove.hcl static-seal.key tls.crt"},
+		{false, "static-seal.key", "grove.hcl static-seal.key"},
 		{false, "config.hcl", "config.hcl"},
 		{false, "config.json", "config.json"},
 		{false, "grove.hcl", "grove.hcl"},
@@ -154,7 +154,7 @@ func installPackage(t *testing.T, dir, format string) string {
 func TestPackagesGenerateASealAndKeepItsKey(t *testing.T) {
 	for _, format := range []string{"deb", "rpm"} {
 		dir := t.TempDir()
-		keyFile, configFile := filepath.Join(dir, "seal.key"), filepath.Join(dir, "grove.hcl")
+		keyFile, configFile := filepath.Join(dir, "static-seal.key"), filepath.Join(dir, "grove.hcl")
 		if out := installPackage(t, dir, format); !strings.Contains(out, keyFile) || !strings.Contains(out, "Keep a copy") {
 			t.Errorf("%s: got %q, want the place of the key and the advice to copy it", format, out)
 		}
@@ -186,7 +186,7 @@ func TestPackagesGenerateNoKeyForDataOrAnotherSeal(t *testing.T) {
 			}
 			cmdtest.WriteFile(t, filepath.Join(dir, file), content)
 			installPackage(t, dir, format)
-			_, err := os.Stat(filepath.Join(dir, "seal.key"))
+			_, err := os.Stat(filepath.Join(dir, "static-seal.key"))
 			if err == nil || cmdtest.ReadFile(t, filepath.Join(dir, "grove.hcl")) != cmdtest.ReadFile(t, packageSample) {
 				t.Errorf("%s with %s: got a seal, want none", format, file)
 			}

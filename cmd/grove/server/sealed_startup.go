@@ -83,7 +83,8 @@ func (u *unsealer) unseal(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, seal.ErrNoService):
-			return fmt.Errorf("%w. To change or remove a seal, keep its block with disabled = true for one start", err)
+			return fmt.Errorf("%w. Put the block back. "+
+				"To change or remove a seal, keep its block with disabled = true for one start", err)
 		case !errors.As(err, &failure):
 			return ExplainStartError(err)
 		}
