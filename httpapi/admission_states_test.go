@@ -187,7 +187,7 @@ func (s *matrixServer) createToken(defaults, fields obj) {
 		path "sys/grove/access/approve/*" { capabilities = ["update"] }
 		path "sys/grove/oauth2/resources*" { capabilities = ["create", "read", "list", "update", "delete"] }
 		path "sys/grove/descendants" { capabilities = ["update", "sudo"] }
-		path "sys/grove/undo/*" { capabilities = ["update", "sudo"] }`}).Want(204)
+		path "sys/grove/undo/*" { capabilities = ["update", "delete", "sudo"] }`}).Want(204)
 	s.Post(rootID, "auth/token/roles/person", obj{"allowed_entity_aliases": "amy", "token_no_default_policy": true, "token_bound_cidrs": "192.0.2.0/24"}).Want(204)
 	withoutNil := func(body obj) obj {
 		maps.DeleteFunc(body, func(_ string, v any) bool { return v == nil })

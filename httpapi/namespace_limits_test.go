@@ -97,7 +97,8 @@ func TestUsageCoversWhatATeamStores(t *testing.T) {
 	}
 	root.at(dev.child("all")).call("DELETE", "sys/namespaces/app", nil).Want(200)
 	dev.call("DELETE", "sys/namespaces/all", nil).Want(200)
-	team.call("DELETE", "sys/namespaces/dev", nil).Want(200)
+	// The transit key counts until it is erased.
+	root.call("DELETE", "sys/grove/undo/"+team.remove("sys/namespaces/dev"), nil).Want(204)
 	team.settle()
 	// One mount stays, because nothing revokes its lease here.
 	if got := team.usage("memory_bytes"); got >= empty || team.usage("tokens") != 0 || team.usage("mounts") != 2 {
