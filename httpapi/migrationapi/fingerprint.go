@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -39,6 +40,10 @@ func fingerprintWrites(rq *request.Context) (writes []fsm.Write, _ error) {
 
 func readFingerprints(rq *request.Context, s storage.Store) (byName map[string]string, err error) {
 	byName = map[string]string{}
+	// A fingerprint lets its reader guess a secret. Only a token that may migrate gets them.
+	if d := rq.Scope().TokenACL(&rq.Caller, 0).Allowed(acl.Request{Op: acl.Update, Path: rq.Path}); !d.Allowed || !d.Sudo {
+		return byName, nil
+	}
 	s.Walk(fingerprintPrefix, func(_ string, e storage.Entry) bool {
 		if rq.Node.Keys == nil {
 			err = request.ErrNoKeys

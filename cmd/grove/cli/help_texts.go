@@ -112,7 +112,8 @@ var descriptions = map[string]string{
 		"The command stores nothing there, deletes no object in Grove, and lists what cannot come along. " +
 		"It then compares both servers. The exit code is 2 if an object has failed, " +
 		"or a difference is left whose kind is not in -accept. " +
-		"A repeated run copies the differences, and so continues an interrupted one.",
+		"A repeated run continues an interrupted one, and copies what only the old server has changed. " +
+		"It keeps what was changed or deleted in Grove, and reports the changes of both servers as conflicts.",
 	"migrate verify": "Compare every object of the server at -from with Grove, and write nothing. " +
 		"The exit code is 2 if an object is missing or differs, unless the kind of the difference is in -accept.",
 	"migrate adopt": "For the time in -for, let Grove ask the old server about unknown tokens, " +

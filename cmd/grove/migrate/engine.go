@@ -18,7 +18,7 @@ func (m *migration) copyEngine(old, present mount) error {
 	o, err := unchanged, error(nil)
 	switch {
 	case m.staysDeleted(old.path):
-		err = errDeletedInGrove
+		err = m.explainDeletion(Engines, old.path)
 	case present.object != nil && present.kind != old.kind:
 		err = conflict("Grove has a mount of another type at this path: move it away")
 	default:

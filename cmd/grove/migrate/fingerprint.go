@@ -16,7 +16,8 @@ import (
 // fingerprint has the digests of the fields that have a value. Its maps are never changed.
 type fingerprint map[string]string
 
-// digestBytes makes an accidental match impossible. Grove encrypts the digests, because some are of secrets.
+// digestBytes makes an accidental match impossible. Some digests are of secrets, so Grove encrypts them,
+// and shows them only to a token that may migrate.
 const digestBytes = 12
 
 // digest is "" for an unset value. It is equal for the values that object.differences takes for equal.
@@ -60,7 +61,8 @@ type comparison struct {
 	key  string // of the fingerprint, usually the route
 	// want is the old server's side as Grove would show it. present is nil if Grove lacks the object.
 	want, present object
-	// derived names further differences that call for a write, and that no client makes on its own.
+	// derived names differences outside of want, such as the time of a secret's last change. They call for a write,
+	// but do not tell which server has changed the object.
 	derived []string
 	// isNeverWithheld is true for a secret, which grants nothing.
 	isNeverWithheld bool
@@ -154,6 +156,9 @@ func (m *migration) noteFields(name string, by author, fields ...string) {
 	differing := m.differing[name]
 	differing[by] = append(differing[by], fields...)
 	m.differing[name] = differing
+	if by != byOldServer && len(fields) > 0 {
+		m.kept[name] = append(m.kept[name], fields...)
+	}
 }
 
 // changedInGrove reports whether fields of an object in Grove differ from its fingerprint.
@@ -265,6 +270,9 @@ func (m *migration) fingerprintChange(names inventoryChange) inventoryChange {
 	for name, source := range names {
 		if source == "" && m.fingerprints[name] != nil && !m.unsaved[name] {
 			change[m.fingerprintPrefix()+name] = ""
+		}
+		if source == "" && m.fingerprints[name+sourceSuffix] != nil {
+			change[m.fingerprintPrefix()+name+sourceSuffix] = ""
 		}
 	}
 	return change

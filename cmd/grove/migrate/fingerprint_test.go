@@ -209,7 +209,13 @@ func TestVersionsThatGroveHasChangedStay(t *testing.T) {
 			p.writeNew("kv/data/a", obj{"data": obj{"n": "own"}})
 			p.wantDifferences(p.copy(), "kept kv/metadata/a")
 			p.writeOld("kv/destroy/a", obj{"versions": []int{2}})
-			wantMention(t, p.copy().Failures, "left alone", "kv/metadata/a")
+			p.wantDifferences(p.copy(), "kept kv/metadata/a")
+			p.Get(root, "kv/data/a?version=2").Want(404)
+			p.writeOld("kv/metadata/a", obj{"max_versions": 5})
+			p.wantDifferences(p.copy(), "conflict kv/metadata/a")
+			p.writeNew("kv/metadata/a", obj{"max_versions": 5})
+			p.wantDifferences(p.copy(), "kept kv/metadata/a")
+			p.Get(root, "kv/data/a").Is("data.data.n", "own")
 		})
 	}
 }
@@ -288,6 +294,64 @@ func TestFingerprintsAreEncryptedAndEndWithTheInventory(t *testing.T) {
 			t.Errorf("%T has the digest of a secret in clear", c)
 		}
 	}
+	for capabilities, gets := range map[string]bool{`"read", "sudo"`: false, `"read", "update", "sudo"`: true} {
+		token := p.TokenWithPolicy(`path "sys/*" { capabilities = [` + capabilities + `] }`)
+		if got, _ := p.Get(token, inventory).Want(200).At("data.fingerprints").(obj); len(got) > 0 != gets {
+			t.Errorf("a token with %s gets %d fingerprints", capabilities, len(got))
+		}
+	}
 	p.Delete(root, inventory).Want(204)
 	p.Get(root, inventory).Is("data.fingerprints", obj{})
+}
+
+func TestDeletionInGroveAndChangeAtTheOldServerConflict(t *testing.T) {
+	p := newSecretPair(t, 1)
+	for path, kind := range map[string]string{"one": "kv", "moved": "kv", "transit": "transit"} {
+		p.writeOld("sys/mounts/"+path, obj{"type": kind})
+	}
+	p.writeOld("sys/namespaces/red", nil)
+	for _, path := range []string{"one/a", "moved/a", "moved/same", "auth/token/roles/r"} {
+		p.writeOld(path, obj{"token_num_uses": 1})
+	}
+	p.copyExactly()
+	for _, path := range []string{"one/a", "kv/metadata/a", "auth/token/roles/r", "sys/mounts/moved"} {
+		p.Delete(root, path).Want(204)
+	}
+	p.wantDifferences(p.copy(), "kept one/a", "kept kv/metadata/a", "kept auth/token/roles/r", "kept moved/")
+
+	for _, path := range []string{"one/a", "moved/a", "moved/new", "auth/token/roles/r"} {
+		p.writeOld(path, obj{"token_num_uses": 2})
+	}
+	p.writeOld("kv/data/a", obj{"data": obj{"n": 2}})
+	p.Delete(root, "sys/mounts/transit").Want(204)
+	for range 2 {
+		p.wantDifferences(p.copy(), "conflict one/a", "conflict kv/metadata/a", "conflict auth/token/roles/r",
+			"kept moved/", "conflict moved/a", "conflict moved/new", "conflict transit/")
+	}
+	p.Get(root, "one/a").Want(404)
+	p.config.Overwrite = true
+	p.copyExactly()
+}
+
+func TestDestructionReachesASecretThatGroveKeeps(t *testing.T) {
+	p := newSecretPair(t, 2)
+	p.copyExactly()
+	p.writeNew("kv/metadata/a", obj{"custom_metadata": obj{"k": "own"}})
+	p.writeOld("kv/destroy/a", obj{"versions": []int{1}})
+	r := p.copy()
+	p.wantDifferences(r, "kept kv/metadata/a")
+	wantMention(t, r.Differences, "Grove keeps its own custom_metadata.")
+	p.Get(root, "kv/metadata/a").Is("data.versions.1.destroyed", true).Is("data.custom_metadata.k", "own")
+}
+
+func TestEntityThatGroveHasDisabledIsKept(t *testing.T) {
+	p := newPair(t)
+	amy := entities + p.writeOld("identity/entity", obj{}).Text("data.id")
+	bob := entities + p.writeOld("identity/entity", obj{"disabled": true}).Text("data.id")
+	p.copyExactly()
+	p.writeNew(amy, obj{"disabled": true})
+	p.writeOld(bob, obj{"disabled": false})
+	for range 2 {
+		p.wantDifferences(p.copy(), "kept "+amy, "changed-field "+bob)
+	}
 }

@@ -36,6 +36,7 @@ type identities struct {
 	groups   map[string]*group // by ID; only read after createGroups
 	// incomplete holds, by ID, why a group cannot restrict new members in Grove as at the old server.
 	incomplete map[string]error
+	groupSides map[string]groupSides // by ID; fixed after readGroupSides
 
 	withheldMembers sync.Map                 // has the memberships that withholdIdentity has taken away
 	keptMembers     sync.Map                 // has those that it has kept, with the field of the group that lists the member
@@ -71,12 +72,13 @@ func (m *migration) copyIdentities() error {
 	}
 	s := &identities{
 		migration: m, groups: map[string]*group{}, twins: map[string]object{},
-		incomplete: map[string]error{}, refusals: map[string]error{},
+		incomplete: map[string]error{}, refusals: map[string]error{}, groupSides: map[string]groupSides{},
 	}
 	s.enforcedGroups = sync.OnceValues(s.readEnforcedGroups)
 	if err := s.readTwins(); err != nil {
 		return err
 	}
+	s.readGroupSides(groups)
 	m.inParallel(groups, func(path string) {
 		id, g := strings.TrimPrefix(path, groupFolder), new(group)
 		deleted := m.staysDeleted(path)
@@ -142,6 +144,9 @@ func (s *identities) createGroup(path string, g *group) error {
 	if deleted, err := s.aliasStaysDeleted(path, groupAlias, alias, present.object("alias")); deleted || err != nil {
 		return err
 	}
+	if err := s.checkWiderGroups(old.text("id")); err != nil && s.gainsAlias(groupAlias, g.allowed, present) {
+		return err
+	}
 	want := object{"id": alias["id"], "name": alias["name"], "mount_accessor": accessor, "canonical_id": old["id"]}
 	s.checkFields(path, alias, identityFields, aliasFields)
 	aliasOutcome, err := s.writeAlias(path, groupAlias, want, present.object("alias"))
@@ -161,16 +166,22 @@ func (s *identities) completeGroup(path string) (o outcome, err error) {
 		return 0, err
 	}
 	g.allowed = s.withAllowedMembers(g.allowed)
-	want := g.allowed.pick("name", "policies", "metadata")
+	allowed, gain := s.withoutGains(g.allowed, present)
+	cause := s.checkWiderGroups(g.old.text("id"))
+	if cause != nil && g.outcome != created && s.gainsPolicy(path, allowed, present) {
+		allowed, gain = maps.Clone(allowed), cause
+		allowed["policies"] = present["policies"]
+	}
 	var joined object
 	var memberships []string
 	if g.old["type"] != "external" {
-		for field, folder := range memberFolders {
-			want[field] = s.idsInGrove(folder, g.allowed.texts(field))
-		}
-		joined, memberships = s.newMembers(path, g, present)
+		joined, memberships = s.newMembers(path, g, allowed, present)
 	}
-	c := compare(path, want.asWrite(present), present)
+	c := s.compareGroup(path, g.allowed, present)
+	if gain != nil && (g.outcome == created || s.authorOf(c) == byOldServer) {
+		s.differ(Restriction, path, gain.Error())
+		c = s.compareGroup(path, allowed, present)
+	}
 	if g.outcome == created {
 		return created, s.writeCopy(c, path, c.want, memberships...)
 	}
@@ -183,6 +194,16 @@ func (s *identities) completeGroup(path string) (o outcome, err error) {
 		return g.outcome, nil
 	}
 	return updated, s.writeCopy(c, path, c.want, memberships...)
+}
+
+func (s *identities) compareGroup(path string, old, present object) comparison {
+	want := old.pick("name", "policies", "metadata")
+	if old["type"] != "external" {
+		for field, folder := range memberFolders {
+			want[field] = s.idsInGrove(folder, old.texts(field))
+		}
+	}
+	return compare(path, want.asWrite(present), present)
 }
 
 // idsInGrove returns the IDs that entities or groups of the old server have in Grove, as a JSON list.
@@ -222,9 +243,13 @@ func (s *identities) copyEntity(path string) (outcome, error) {
 	if old, err = s.withholdIdentity(path, old, counterpart, "direct_group_ids"); err != nil {
 		return 0, err
 	}
-	switch {
-	case counterpart == nil:
+	if counterpart == nil {
 		return s.createEntity(path, old, contested, cmp.Or(unrestricted, s.checkNewEntity(original)))
+	}
+	switch gain := s.checkEntityGain(old, counterpart); {
+	case gain != nil:
+		_, err := s.copyDisabled(path, object{"id": counterpart["id"], "disabled": old["disabled"]}, counterpart)
+		return 0, cmp.Or(err, gain)
 	case unrestricted != nil && !old.flag("disabled"): // it must be disabled in Grove, too
 		return 0, unrestricted
 	case present != nil:
@@ -320,10 +345,18 @@ func (s *identities) copyDisabled(path string, old, present object) (outcome, er
 // checkEntity reports the differences of an entity that no write mends.
 func (s *identities) checkEntity(path string, old, present object) {
 	s.checkFields(path, old, identityFields, entityFields)
+	// An entity that a run has disabled, or that the old server has enabled, still needs the operator.
+	key, enabled := entityFolder+old.text("id")+" enabled", object{"enabled": true}
 	switch {
-	case !present.flag("disabled") || old.flag("disabled"):
-	case s.KeepExisting:
-		s.keep(path, "disabled")
+	case old.flag("disabled"):
+		if s.fingerprintOf(key) != nil {
+			s.setFingerprint(key, fingerprint{})
+		}
+	case present == nil:
+	case !present.flag("disabled"):
+		s.setFingerprint(key, fingerprint{}.with(enabled))
+	case s.KeepExisting || !s.Overwrite && s.fingerprintOf(key).matches(enabled):
+		s.differ(Kept, path, "These entities were disabled in Grove, and stay so.")
 	default:
 		s.differ(ChangedField, path, "The entity is disabled only in Grove, and no run enables it.")
 	}

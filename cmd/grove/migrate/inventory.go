@@ -30,10 +30,6 @@ const (
 	namespaceSourceFolder = importPath + "source/"
 )
 
-var errDeletedInGrove = &objectError{
-	kind: Kept, text: "These objects were deleted in Grove, and only -overwrite brings them back.",
-}
-
 // builtInObjects exist on every server.
 var builtInObjects = []string{tokenMount, policyFolder + "root", policyFolder + "default"}
 

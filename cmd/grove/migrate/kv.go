@@ -23,6 +23,14 @@ func (mt mount) kvVersion() string {
 	return cmp.Or(mt.object.object("options").text("version"), "1")
 }
 
+// secretFolder returns the folder that lists the secrets of a KV mount.
+func (mt mount) secretFolder() string {
+	if mt.kvVersion() == "2" {
+		return mt.path + "metadata/"
+	}
+	return mt.path
+}
+
 func (m *migration) copyKV() error {
 	old, present, err := m.readMounts("sys/mounts")
 	if err != nil {
@@ -68,8 +76,7 @@ func (m *migration) copyKV() error {
 
 func (m *migration) copyKVMount(old, present mount) error {
 	if m.staysDeleted(old.path) {
-		m.record(KVMounts, old.path, unchanged, errDeletedInGrove)
-		return nil
+		return m.reportDeletedKVMount(old)
 	}
 	if present.object != nil && present.kvVersion() != old.kvVersion() {
 		m.record(KVMounts, old.path, 0,
@@ -86,9 +93,8 @@ func (m *migration) copyKVMount(old, present mount) error {
 	if m.record(KVMounts, old.path, o, err); !exists {
 		return nil
 	}
-	folder, copyOne := old.path, m.copyUnversioned
+	folder, copyOne := old.secretFolder(), m.copyUnversioned
 	if old.kvVersion() == "2" {
-		folder += "metadata/"
 		copyOne = func(path string) (outcome, error) {
 			return (&secret{migration: m, mount: old.path, name: strings.TrimPrefix(path, folder)}).copy()
 		}

@@ -2,6 +2,8 @@ package migrate
 
 import "strings"
 
+const tokenRoleFolder = "auth/token/roles/"
+
 // loginLayouts lists the paths of each type of login method. Those with a final slash are folders.
 var loginLayouts = map[string][]string{
 	"token":      nil,
@@ -17,7 +19,7 @@ var loginLayouts = map[string][]string{
 }
 
 func (m *migration) copyTokenRoles() error {
-	paths, err := m.listBoth("auth/token/roles/")
+	paths, err := m.listBoth(tokenRoleFolder)
 	m.copyEach(TokenRoles, paths, func(path string) (outcome, error) { return m.copyEntry(path, nil) })
 	return err
 }

@@ -31,24 +31,24 @@ func (s *identities) checkRestrictions(path string, g *group) error {
 	return cmp.Or(s.checkDeletedPolicies(g.old), s.requirePolicies(path, g.old))
 }
 
-// checkNewEntity returns why a new entity would lack a restriction of its own or of its groups.
+// checkNewEntity returns why a new entity would lack a restriction of its own or of its groups, or gain rights.
 func (s *identities) checkNewEntity(old object) error {
 	err := s.checkDeletedPolicies(old)
 	for _, id := range slices.Concat(old.texts("direct_group_ids"), old.texts("inherited_group_ids")) {
 		err = cmp.Or(err, s.incomplete[id])
 	}
-	return err
+	return cmp.Or(err, s.checkWiderEntity(old))
 }
 
 // newMembers returns the fields that add the missing members to a group, and the names of these
 // memberships in the inventory. It adds a member only if the member or the group is new, now or in a
 // run that has not finished. Any other member may have been removed in Grove.
-func (s *identities) newMembers(path string, g *group, present object) (joined object, memberships []string) {
+func (s *identities) newMembers(path string, g *group, allowed, present object) (joined object, memberships []string) {
 	joined = object{}
 	for field, folder := range memberFolders {
 		have := sortedSet(present.texts(field))
 		members, _ := present[field].([]any)
-		for _, oldID := range g.allowed.texts(field) {
+		for _, oldID := range allowed.texts(field) {
 			for _, id := range elements[string](s.idsInGrove(folder, []string{oldID})) {
 				name := path + "/member/" + oldID
 				_, isMember := slices.BinarySearch(have, id)

@@ -96,6 +96,11 @@ type migration struct {
 	made      map[string]bool                 // the objects that this pass has created, or would create
 	differing map[string][byBoth + 1][]string // the fields by author, of the objects that are being visited
 	standIns  map[string]standIn              // by the names of the policies that are not copied; fixed after copyPolicies
+	answers   map[string]object               // of the old server, for the objects that are being visited
+	kept      map[string][]string             // by object, the fields that stay as Grove has them
+	// widerPolicies has, by name, the kept object through which a policy may allow more. It is fixed after copyPolicies.
+	widerPolicies map[string]string
+	widerRoles    []widerRole // set by copyPolicies
 }
 
 // phases lists the steps of a pass. Each phase is verified before the next one is copied. Logins become
@@ -162,7 +167,8 @@ func newPass(ctx context.Context, abort context.CancelCauseFunc, c Config, found
 		Config: c, findings: found, ctx: ctx, abort: abort, cluster: inNamespace(c.New, ""),
 		accessors: map[string]string{}, counts: map[Kind]*Count{}, differing: map[string][byBoth + 1][]string{},
 		standIns: map[string]standIn{}, made: map[string]bool{}, ownText: func() string { return "" },
-		plugins: map[string]pluginMount{},
+		plugins: map[string]pluginMount{}, answers: map[string]object{}, kept: map[string][]string{},
+		widerPolicies: map[string]string{},
 	}
 	for _, kind := range kinds {
 		m.counts[kind] = &Count{Kind: kind}
@@ -224,8 +230,10 @@ func (m *migration) copyEach(kind Kind, names []string, copyOne func(name string
 		verb = "Comparing"
 	}
 	m.inParallel(names, func(name string) {
-		o, err := unchanged, error(errDeletedInGrove)
-		if !m.staysDeleted(name) {
+		o, err := unchanged, error(nil)
+		if m.staysDeleted(name) {
+			err = m.explainDeletion(kind, name)
+		} else {
 			o, err = copyOne(name)
 		}
 		m.record(kind, name, o, err)
@@ -249,16 +257,49 @@ func (m *migration) inParallel(names []string, do func(name string)) {
 	running.Wait()
 }
 
+// describeFields names the differing fields of an object, without those that only follow from others.
+func describeFields(kind Kind, fields []string) string {
+	var implied []string
+	words := map[string]string{}
+	switch kind {
+	case Policies:
+		words["policy"] = "text"
+		if slices.ContainsFunc(fields, func(field string) bool { return strings.HasPrefix(field, "capabilities ") }) {
+			implied = []string{"policy"}
+		}
+	case Secrets:
+		words["data"], words["current_version"] = "value", "current version"
+		if !isSubset(fields, bookkeepingFields) {
+			implied = bookkeepingFields
+		}
+		if slices.ContainsFunc(fields, func(field string) bool { return strings.HasPrefix(field, versionFieldPrefix) }) {
+			implied = append([]string{"versions"}, implied...)
+		}
+	}
+	var names []string
+	for _, field := range fields {
+		if !slices.Contains(implied, field) {
+			names = append(names, cmp.Or(words[field], field))
+		}
+	}
+	return strings.Join(sortedSet(names), ", ")
+}
+
 // record ends the visit of an object.
 func (m *migration) record(kind Kind, name string, o outcome, err error) {
 	m.countsMu.Lock()
 	defer m.countsMu.Unlock()
 	count, differing := m.counts[kind], m.differing[name]
 	delete(m.differing, name)
-	fieldsBy := func(by author) string { return strings.Join(sortedSet(differing[by]), ", ") }
+	lacksChange := len(differing[byBoth]) > 0 || m.KeepExisting && len(differing[byGrove]) > 0 || m.DryRun && o != unchanged
+	if old := m.answers[name]; old != nil && err == nil && !lacksChange {
+		m.setFingerprint(name+sourceSuffix, fingerprint{}.with(sourceOf(kind, old)))
+	}
+	delete(m.answers, name)
+	fieldsBy := func(by author) string { return describeFields(kind, differing[by]) }
 	refusal, refused := errors.AsType[*objectError](err)
 	switch {
-	case refused && refusal.kind == Kept:
+	case refused && (refusal.kind == Kept || refusal.kind == Conflict):
 		count.Unchanged++
 		m.fail(name, refusal)
 	case refused:

@@ -480,7 +480,7 @@ func TestVersionWrittenInGroveIsNeverReplaced(t *testing.T) {
 			p.writeOld("kv/data/a", obj{"data": obj{"n": 2}})
 			p.writeOld("kv/data/a", obj{"data": obj{"n": 3}})
 			p.writeOld("kv/"+route+"/a", obj{"versions": []int{2}})
-			wantMention(t, p.copy().Failures, "left alone", "kv/metadata/a")
+			p.wantDifferences(p.copy(), "conflict kv/metadata/a")
 			p.Get(root, "kv/data/a").Want(200).Is("data.data.n", "own")
 		})
 	}
@@ -539,7 +539,6 @@ func TestAliasesKeepTheirIDsAndUsers(t *testing.T) {
 }
 
 func keepExisting(c *migrate.Config) { c.KeepExisting = true }
-func byDefault(*migrate.Config)      {}
 
 // newBobPair has bob with the password pw at both servers, and no entity.
 func newBobPair(t *testing.T) *pair {
@@ -616,7 +615,7 @@ func TestOnlyOverwriteBringsDeletedObjectsBack(t *testing.T) {
 	p.wantDifferences(p.run(keepExisting))
 
 	objects := []string{"auth/people/users/bob", "kv/metadata/a", "auth/token/roles/r", "sys/policies/acl/web", entities + amy, group}
-	kept := []string{"kept auth/jwt/", "kept one/", "kept " + entities + bob}
+	kept := []string{"kept one/", "kept " + entities + bob}
 	for _, path := range objects {
 		kept = append(kept, "kept "+path)
 	}
@@ -625,8 +624,9 @@ func TestOnlyOverwriteBringsDeletedObjectsBack(t *testing.T) {
 		p.Delete(root, path).Want(204)
 	}
 	p.writeOld("identity/group", obj{"name": "new", "member_entity_ids": []string{amy, bob}})
-	for _, mode := range []func(*migrate.Config){keepExisting, byDefault, keepExisting, byDefault} {
-		p.wantDifferences(p.run(mode), kept...)
+	for _, mountKind := range []string{"kept", "conflict", "kept", "conflict"} {
+		r := p.run(func(c *migrate.Config) { c.KeepExisting = mountKind == "kept" })
+		p.wantDifferences(r, append(slices.Clone(kept), mountKind+" auth/jwt/")...)
 		for _, path := range objects {
 			if r := p.Get(root, path); r.Status == 200 {
 				t.Errorf("%s is back, want it to stay deleted", path)

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -127,6 +128,12 @@ func (s *identities) copyAssignment(path string) (outcome, error) {
 	if err != nil {
 		return 0, err
 	}
+	gained := slices.DeleteFunc(old.texts("group_ids"), func(id string) bool {
+		return slices.Contains(present.texts("group_ids"), id) || s.changedInGrove(path, present.pick("group_ids"))
+	})
+	if err := s.checkKeptMembers(gained); err != nil {
+		return 0, err
+	}
 	for field, folder := range map[string]string{"entity_ids": entityFolder, "group_ids": groupFolder} {
 		ids := s.idsInGrove(folder, old.texts(field))
 		if len(ids) < len(old.texts(field)) {
@@ -168,8 +175,8 @@ func (m *migration) copySigningKey(path string) (outcome, error) {
 }
 
 // copyClient keeps the ID and the secret, so that an application needs no new credentials.
-func (m *migration) copyClient(path string) (outcome, error) {
-	old, present, err := m.readListed(path)
+func (s *identities) copyClient(path string) (outcome, error) {
+	old, present, err := s.readListed(path)
 	if err != nil {
 		return 0, err
 	}
@@ -178,18 +185,28 @@ func (m *migration) copyClient(path string) (outcome, error) {
 	}
 	for _, name := range old.texts("assignments") {
 		// Grove's assignment of that name may admit other people.
-		if m.hasFailed(assignmentFolder+name) || (present == nil && m.hasConflict(assignmentFolder+name)) {
+		if s.hasFailed(assignmentFolder + name) {
 			return 0, conflict("the assignment " + name + " is not copied")
 		}
+		if slices.Contains(present.texts("assignments"), name) || s.changedInGrove(path, present.pick("assignments")) {
+			continue
+		}
+		assignment, err := s.readOptional(s.Old, assignmentFolder+name)
+		if err == nil && len(s.keptFields(assignmentFolder+name)) > 0 {
+			err = s.refuseGain(assignmentFolder + name)
+		}
+		if err := cmp.Or(err, s.checkKeptMembers(assignment.texts("group_ids"))); err != nil {
+			return 0, err
+		}
 	}
-	if present == nil && m.withholdsNewObjects() {
-		return 0, m.refuseNewIssuer()
+	if present == nil && s.withholdsNewObjects() {
+		return 0, s.refuseNewIssuer()
 	}
 	if fields := old.pick(fixedClientFields...).differences(present); len(fields) > 0 {
 		return 0, conflict("Grove has a client of this name with another " + strings.Join(fields, ", ") +
 			", which no write changes: delete it in Grove, and run again")
 	}
-	return m.writeProviderEntry(clientFolder, path, old.without("authorization_code"), present)
+	return s.writeProviderEntry(clientFolder, path, old.without("authorization_code"), present)
 }
 
 // writeProviderEntry rehearses an entry of a folder, and writes it unless present agrees with it.

@@ -53,6 +53,9 @@ func (m *migration) copyPolicies() error {
 	if err != nil {
 		return err
 	}
+	if m.widerRoles, err = m.findWiderRoles(); err != nil {
+		return err
+	}
 	m.copyEach(Policies, m.policies, func(path string) (o outcome, err error) {
 		old, present, err := m.readListed(path)
 		if err == nil {
@@ -104,7 +107,7 @@ func (m *migration) copyPolicy(path string, old, present object) (outcome, error
 	if present.flag("inactive_templates") {
 		c.derived = append(c.derived, "inactive_templates")
 	}
-	return m.copyCompared(c, path, want)
+	return m.copyPolicyWithoutGain(c)
 }
 
 // checkPolicy returns why a policy cannot be copied. text is its text with Grove's accessors.

@@ -15,8 +15,8 @@ import (
 // withheldMark is a line in each policy whose grants a run has withheld.
 const withheldMark = "# grove migrate withholds the new grants of this policy, and adds its denies.\n"
 
-// findOwnText returns the name of a policy that cannot be copied, and of which Grove keeps a text that the
-// operator has not accepted. It returns "" if there is none.
+// findOwnText returns the name of a policy that cannot be copied or has a restriction in conflict, and of which
+// Grove keeps a text that the operator has not accepted. It returns "" if there is none.
 func (m *migration) findOwnText(paths []string) string {
 	if slices.Contains(m.Accept, Restriction) {
 		return ""
@@ -28,7 +28,8 @@ func (m *migration) findOwnText(paths []string) string {
 			return
 		}
 		old, present, err := m.readListed(path)
-		if err == nil && checkPolicy(old, old.text("policy")) == nil {
+		canBeCopied := err == nil && checkPolicy(old, old.text("policy")) == nil
+		if canBeCopied && !m.lacksNewRestriction(path, old, present) {
 			return
 		}
 		if isRefusal(err) {
@@ -37,7 +38,7 @@ func (m *migration) findOwnText(paths []string) string {
 		if err != nil && !isRefusal(err) {
 			m.abort(fmt.Errorf("reading %s: %w", path, err))
 		}
-		if err != nil || m.keepsOwnText(path, present) {
+		if err != nil || canBeCopied || m.keepsOwnText(path, present) {
 			mu.Lock()
 			defer mu.Unlock()
 			found = append(found, strings.TrimPrefix(path, policyFolder))

@@ -191,12 +191,6 @@ func (f *findings) noteConflict(name, text string) {
 	f.conflicts[name] = true
 }
 
-func (f *findings) hasConflict(name string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.conflicts[name]
-}
-
 func (m *migration) report() *Report {
 	own, change := m.compareInventory()
 	r := &Report{

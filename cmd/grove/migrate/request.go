@@ -3,6 +3,7 @@ package migrate
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -127,6 +128,9 @@ func (m *migration) readListed(path string) (old, present object, err error) {
 		err = conflict("the old server lists the object, but returns nothing for it: " +
 			"run again if it has just been deleted")
 	}
+	m.countsMu.Lock()
+	defer m.countsMu.Unlock()
+	m.answers[path] = maps.Clone(old)
 	return old, present, err
 }
 

@@ -24,8 +24,8 @@ var (
 	versionFields     = []string{"created_time", "deletion_time", "destroyed"}
 )
 
-var errDiverged = conflict("the secret has versions in Grove that the old server lacks, and was left alone: " +
-	"compare both sides")
+var errDiverged = &objectError{kind: Conflict, text: "Both servers have changed these secrets, and Grove has versions " +
+	"that the old server lacks, so not even -overwrite replaces them. Make the old server's changes in Grove."}
 
 var errWrittenInGrove = &objectError{kind: Kept, text: "These secrets have newer versions in Grove, and stay as they are."}
 
@@ -84,8 +84,12 @@ func (s *secret) copy() (outcome, error) {
 	if first := s.old.first(); first > 1 {
 		metadata["oldest_version"] = number(first)
 	}
+	destroyed, err := s.passDestructions()
+	if err != nil {
+		return 0, err
+	}
 	earlier, later, err := s.pendingVersions()
-	if err == errDiverged && !s.Overwrite && s.fingerprintOf(name).matches(s.oldState(metadata)) {
+	if err == errDiverged && !s.Overwrite && s.hasAllChanges(metadata) {
 		err = errWrittenInGrove
 	}
 	if err != nil {
@@ -94,7 +98,7 @@ func (s *secret) copy() (outcome, error) {
 	c := s.comparison(metadata, earlier, later)
 	if present != nil && !s.mayUpdate(c) {
 		if len(later) == 0 {
-			return unchanged, nil
+			return destroyed, nil
 		}
 		maps.Copy(metadata, present.pick(kvSettings...))
 		maps.Copy(metadata, present.pick("custom_metadata", "current_metadata_version", "created_time"))
@@ -112,8 +116,39 @@ func (s *secret) copy() (outcome, error) {
 	return updated, s.saveCopy(c)
 }
 
+// passDestructions destroys the versions that the old server has destroyed, whatever else Grove has changed.
+// Only the time shows that two versions have one origin.
+func (s *secret) passDestructions() (o outcome, _ error) {
+	for n := s.present.first(); n <= s.present.current() && !s.KeepExisting; n++ {
+		old, present := s.old.version(n), s.present.version(n)
+		if !old.flag("destroyed") || present.flag("destroyed") ||
+			!old.has("created_time") || old["created_time"] != present["created_time"] {
+			continue
+		}
+		metadata := s.present.pick(slices.Concat(kvSettings, metadataFields)...)
+		if err := s.importVersions(metadata, []int64{n}); err != nil {
+			return 0, err
+		}
+		o, s.present.object.object("versions")[strconv.FormatInt(n, 10)] = updated, map[string]any(s.oldVersion(n))
+	}
+	return o, nil
+}
+
+// hasAllChanges reports whether Grove has every change that the old server has made since the copy.
+func (s *secret) hasAllChanges(metadata object) bool {
+	state, last := s.oldState(metadata), s.fingerprintOf(s.path("metadata"))
+	present := s.present.pick(slices.Concat(kvSettings, []string{"custom_metadata"})...)
+	for n := s.present.first(); n <= s.present.current(); n++ {
+		present[versionField(n)] = versionState(s.present.version(n))
+	}
+	maps.DeleteFunc(state, func(field string, value any) bool { return present.has(field) && sameSetting(value, present[field]) })
+	return last.matches(state)
+}
+
+const versionFieldPrefix = "state of version "
+
 // versionField names the state of a version in a fingerprint.
-func versionField(n int64) string { return "version " + strconv.FormatInt(n, 10) }
+func versionField(n int64) string { return versionFieldPrefix + strconv.FormatInt(n, 10) }
 
 // versionState is empty for a version that can be read.
 func versionState(v object) string {

@@ -50,9 +50,10 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 		return 0, err
 	}
 	m.checkValues(path, settings, want)
+	gain := m.checkLoginGain(path, settings, present)
 	settings = settings.pick(slices.Collect(maps.Keys(want))...)
 	if present == nil {
-		if err := cmp.Or(m.checkDeletedPolicies(old), m.checkNewIssuer(old)); err != nil {
+		if err := cmp.Or(m.checkDeletedPolicies(old), m.checkNewIssuer(old), gain); err != nil {
 			return 0, err
 		}
 		body := withOneTwin(settings).asWrite(nil)
@@ -72,7 +73,11 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 	if onlyDisallows(path, old) {
 		maps.Copy(body, allowOthers)
 	}
-	return m.copyCompared(compare(path, want.only(keys...), present.only(keys...)), writeRoute(path, settings), body)
+	c := compare(path, want.only(keys...), present.only(keys...))
+	if gain != nil && len(c.want.differences(c.present)) > 0 && m.authorOf(c) == byOldServer {
+		return 0, gain
+	}
+	return m.copyCompared(c, writeRoute(path, settings), body)
 }
 
 // allowOthers makes Grove accept a role for which onlyDisallows holds, so that the copy keeps its meaning.
@@ -81,7 +86,7 @@ var allowOthers = object{"allow_all_other_policies": true}
 // onlyDisallows reports whether o is a token role with disallowed policies and no allowed ones.
 func onlyDisallows(path string, o object) bool {
 	hasList := func(name string) bool { return !isUnset(o[name]) || !isUnset(o[name+"_glob"]) }
-	return strings.HasPrefix(path, "auth/token/roles/") && hasList("disallowed_policies") && !hasList("allowed_policies")
+	return strings.HasPrefix(path, tokenRoleFolder) && hasList("disallowed_policies") && !hasList("allowed_policies")
 }
 
 // writableFields drops the fields of a read that only describe the object.

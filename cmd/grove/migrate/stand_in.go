@@ -43,6 +43,15 @@ func policiesOf(o object) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
+// heldPolicies is policiesOf with the policy default, if the object's tokens get it.
+func heldPolicies(o object) []string {
+	names := policiesOf(o)
+	if o.has("token_no_default_policy") && !o.flag("token_no_default_policy") {
+		names = append(names, policy.Default)
+	}
+	return names
+}
+
 // checkDeletedPolicies stops a new object that names a policy which stays deleted in Grove. A stand-in
 // would also restrict the tokens that Grove already has. Even a policy without a deny may restrict,
 // because a narrow rule overrides the wider ones of other policies.
@@ -60,11 +69,7 @@ func (m *migration) checkDeletedPolicies(old object) error {
 // writes a stand-in. If Grove keeps a text of its own instead, a new object waits until the operator has
 // accepted that text.
 func (m *migration) requirePolicies(path string, old object) error {
-	names := policiesOf(old)
-	if _, issuesTokens := old["token_no_default_policy"]; issuesTokens && !old.flag("token_no_default_policy") {
-		names = append(names, policy.Default)
-	}
-	for _, name := range names {
+	for _, name := range heldPolicies(old) {
 		write := m.standIns[name]
 		if write == nil {
 			continue

@@ -92,7 +92,8 @@ routes:
     summary: Lists the names of the objects that old servers have had.
     data:
       sources: (map of list of string) The sorted names, by their source.
-      fingerprints: (map of string) The fingerprints, by their names.
+      fingerprints: (map of string) The fingerprints, by their names. Empty unless the token may also write the
+        inventory, because they are hashes of secrets.
 
   - route: DELETE sys/grove/migration/inventory
     summary: Forgets the names of the objects that old servers have had.
