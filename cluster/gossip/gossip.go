@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"slices"
 	"strconv"
@@ -153,13 +154,45 @@ func (gp *Pool) Start(clusterID string) {
 	c, err := gp.memberlistConfig(clusterID)
 	if err == nil {
 		gp.clusterID, gp.keyring = clusterID, c.Keyring
-		gp.list, err = memberlist.Create(c)
+		gp.list, err = createMemberlist(c)
 	}
 	if err != nil {
 		gp.cfg.Logger.Warn("gossip is off; Raft continues without it", "error", err)
 		return
 	}
 	gp.cfg.Tasks.Go(gp.joinMembers)
+}
+
+// createMemberlist is memberlist.Create, which alone leaves its ports open if it finds no address to advertise. A
+// node that starts again in the same process, as after an unseal, would then find them in use.
+func createMemberlist(c *memberlist.Config) (*memberlist.Memberlist, error) {
+	transport, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
+		BindAddrs: []string{c.BindAddr}, BindPort: c.BindPort, Logger: log.New(io.Discard, "", 0),
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Transport = transport
+	list, err := memberlist.Create(c)
+	if err != nil {
+		closeTransport(transport)
+	}
+	return list, err
+}
+
+// closeTransport discards what t has received, because Shutdown waits until that has a reader.
+func closeTransport(t *memberlist.NetTransport) {
+	closed := make(chan error)
+	go func() { closed <- t.Shutdown() }()
+	for {
+		select {
+		case conn := <-t.StreamCh():
+			conn.Close()
+		case <-t.PacketCh():
+		case <-closed:
+			return
+		}
+	}
 }
 
 // Shutdown stops gossip if it is running.

@@ -1,6 +1,25 @@
 package gossip
 
-import "testing"
+import (
+	"io"
+	"testing"
+
+	"github.com/hashicorp/memberlist"
+)
+
+func TestFailedStartReleasesThePort(t *testing.T) {
+	c := memberlist.DefaultLANConfig()
+	c.BindAddr, c.BindPort, c.AdvertiseAddr, c.LogOutput = "127.0.0.1", 0, "no address", io.Discard
+	if _, err := createMemberlist(c); err == nil {
+		t.Fatal("got no error, want one about the advertised address")
+	}
+	c.BindPort, c.AdvertiseAddr = c.Transport.(*memberlist.NetTransport).GetAutoBindPort(), ""
+	list, err := createMemberlist(c)
+	if err != nil {
+		t.Fatalf("the second start: got %v, want no error", err)
+	}
+	list.Shutdown()
+}
 
 func TestAdvertisedAddr(t *testing.T) {
 	for _, c := range []struct {
