@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -48,10 +49,20 @@ func (svc *Service) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.
 		return duplicateError(s)
 	}
 	if svc.timeSinceContact(node.Node) <= svc.cfg.Raft.Scale(incarnationTakeoverDelay) {
-		return rpc.RefusedError(fmt.Sprintf("node %s is already a member, and may still be running. "+
-			"If it has lost its data and is rejoining, wait a few seconds", node.Node))
+		return rpc.RefusedError(fmt.Sprintf("node %s is already a member, and may still be running. %s",
+			node.Node, waitMarker))
 	}
 	return nil
+}
+
+// waitMarker ends the refusal of a node whose predecessor has not been silent for long enough. Nodes compare the
+// text, so it is part of the wire format.
+const waitMarker = "If it has lost its data and is rejoining, wait a few seconds"
+
+// MustWaitForPredecessor reports whether a join has failed only because the former member with the node's ID was
+// seen recently.
+func MustWaitForPredecessor(err error) bool {
+	return err != nil && strings.Contains(err.Error(), waitMarker)
 }
 
 // checkSuccession is CheckMemberGone for a join request. If the node only has to wait for the old

@@ -5,14 +5,20 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/internal/enroll"
+	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/shamir"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
 // candidateWait is how long an unseal key waits for retry_join to find a cluster, which may
 // have been initialized a moment ago.
 const candidateWait = 5 * time.Second
+
+// predecessorWait is how long the last unseal key waits for the leader to give up the former member with this
+// node's ID. That usually takes three seconds.
+const predecessorWait = 20 * time.Second
 
 // findOfferedSecret returns the secret with which this node's seal answers the offer of c. If there
 // is none, the error says what the node needs instead.
@@ -70,11 +76,27 @@ func (j *Joiner) SubmitUnsealKey(ctx context.Context, key string) error {
 			return err
 		}
 	}
-	if err := j.join(ctx, req); err != nil {
+	if err := j.joinAfterPredecessor(ctx, req); err != nil {
 		return err // the shares remain, so submitting any of them again repeats the join
 	}
 	j.cfg.Logger.Info("joined with unseal keys", "through", req.api)
 	return nil
+}
+
+// joinAfterPredecessor repeats a join while the leader waits for the former member with this node's ID to stay
+// silent. Unlike retry_join, an unseal script makes no second attempt.
+func (j *Joiner) joinAfterPredecessor(ctx context.Context, req joinRequest) error {
+	waiting, cancel := context.WithTimeout(ctx, predecessorWait)
+	defer cancel()
+	for {
+		err := j.join(ctx, req)
+		if !membership.MustWaitForPredecessor(err) {
+			return err
+		}
+		if task.Sleep(waiting, time.Second); waiting.Err() != nil {
+			return err
+		}
+	}
 }
 
 // wrapForOffer makes the unseal keys of the offer the seal of this node, so
