@@ -73,7 +73,11 @@ func readRetain(rq *request.Context, interval time.Duration) (retain uint32, err
 		if decimal, _ := strconv.ParseInt(field.PlainInteger(sent), 10, 64); decimal != n {
 			return 0, apierror.BadRequest("retain %.50q: want a decimal number without leading zeros", sent)
 		}
-		return uint32(max(0, min(n, fsm.MaxRetain+1))), nil
+		if n <= 0 {
+			return 0, apierror.BadRequest("retain 0: 1 to %d is allowed. Omit it to keep a week in a new schedule, "+
+				"or the number of an existing one", fsm.MaxRetain)
+		}
+		return uint32(min(n, fsm.MaxRetain+1)), nil
 	}
 	err = rq.Barrier() // another node may just have written the schedule
 	var old fsm.Schedule

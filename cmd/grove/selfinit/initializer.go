@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
 // Config configures New.
@@ -120,13 +122,19 @@ func (si *Initializer) Run(ctx context.Context) error {
 			return nil
 		}
 	}
-	if err := si.found(ctx); err != nil {
+	if err := si.found(ctx); errors.Is(err, ErrNeedsSeal) {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("%w. Correct the cause and start the node again: "+
 			"it continues with the first request that has not succeeded", err)
 	}
 	si.founding.Store(false)
 	return nil
 }
+
+// ErrNeedsSeal refuses to create a cluster whose seal would be the unseal keys.
+var ErrNeedsSeal = errors.New("initialize blocks give the unseal keys to nobody, so they cannot be the seal. " +
+	diagnosis.SealChoices)
 
 // found creates the cluster, sends the requests and revokes the root token.
 func (si *Initializer) found(ctx context.Context) error {
@@ -137,6 +145,9 @@ func (si *Initializer) found(ctx context.Context) error {
 	if err := si.createCluster(ctx); err != nil {
 		if !cluster.HasCluster(si.cfg.DataDir) { // the init was refused, so the node is no founder at its next start
 			err = errors.Join(err, removeProgress(si.cfg.DataDir))
+		}
+		if strings.Contains(err.Error(), "invalid seal configuration") { // that refusal is worded for an operator
+			return ErrNeedsSeal
 		}
 		return fmt.Errorf("initialize: creating the cluster: %w", err)
 	}

@@ -130,6 +130,12 @@ func (s *sealConfig) add(b keyservice.Block, env *process.Env) error {
 
 // imply makes the unseal keys the seal of a node that neither names one nor asks for keys in clear, as they are
 // in Vault. A member whose keys are in clear keeps them so, because nobody may have the keys of its cluster.
+//
+//	the data directory                          shamir  implied
+//	is new, or has no credentials               true    true     init or the join decides
+//	belongs to a member with keys in clear      false   true     only a migration seals it
+//	is not Raft's, or is sealed and can open    true    false    as with a block seal "shamir"
+//	opens only with a missing block             false   false    checkStored refuses it
 func (s *sealConfig) imply(storage *storageBlock) {
 	if s.active != nil || s.unusable != nil || s.shamir || s.shamirDisabled {
 		return

@@ -2,13 +2,12 @@ package server
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net/http"
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/selfinit"
-	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
 // prepareInitializer sets n.initializer if the node has initialize blocks and no cluster, or has
@@ -44,8 +43,7 @@ func (c *config) checkInitializeSeal(dataDir string) error {
 	if len(c.Initialize) == 0 || !c.Seal.wantsUnsealKeys() || mayJoin || cluster.HasCluster(dataDir) {
 		return nil
 	}
-	return errors.New("configuration: initialize blocks give the unseal keys to nobody, " +
-		"so they cannot be the seal. " + diagnosis.SealChoices)
+	return fmt.Errorf("configuration: %w", selfinit.ErrNeedsSeal)
 }
 
 // initializeKey marks the context of the requests of initialize blocks.
