@@ -58,6 +58,7 @@ func (a *admission) RetryJoin(ctx context.Context, api, token string, nonVoter b
 // Join. The last required key makes the node join. The keys stay in memory, and are never sent. A
 // wrong key is Invalid and does not affect the others. A member ignores the key, unless it waits
 // for the unseal keys of an uploaded or restored snapshot, or for the new ones of an unfinished rekey.
+// It passes the keys of an uploaded snapshot to the member that has received the upload.
 func (a *admission) SubmitUnsealKey(ctx context.Context, key string) error {
 	if a.raft.Get() != nil {
 		return a.submitToMember(ctx, key)
@@ -75,7 +76,7 @@ func (a *admission) submitToMember(ctx context.Context, key string) error {
 	if err := a.unsealKeys.CheckTakesKeys(); err != nil {
 		return err
 	}
-	err := a.restores.SubmitUnsealKey(ctx, key, a.unsealKeys.Submit)
+	err := a.restores.SubmitUnsealKey(ctx, key, a.unsealKeys)
 	if err != backup.ErrOtherKey {
 		return err
 	}
@@ -83,6 +84,15 @@ func (a *admission) submitToMember(ctx context.Context, key string) error {
 		return a.unsealKeys.Submit(ctx, key)
 	}
 	return err
+}
+
+// FindPendingRestore makes sure that AdmissionStatus and SubmitUnsealKey know a snapshot that waits for its keys at
+// another member. The error names the members that have not answered.
+func (a *admission) FindPendingRestore(ctx context.Context) error {
+	if a.raft.Get() == nil {
+		return nil
+	}
+	return a.restores.FindPending(ctx)
 }
 
 // ResetUnsealKeys discards the keys that SubmitUnsealKey has collected.

@@ -82,6 +82,8 @@ func (w *wiring) handlers() rpc.Handlers {
 		rpc.CallTryAudit:       n.serveTrial(n.tryAuditDevice),
 
 		rpc.CallRestoreMoment: w.raft.RequireMember(w.backup.ServeRestoreMoment),
+		rpc.CallPendingNotice: w.backup.ServePendingNotice,
+		rpc.CallPendingKey:    w.backup.ServePendingKey(w.keys.Unseal),
 
 		rpc.CallSwapCeremony:   w.raft.RequireMember(w.ceremonies.ServeSwap),
 		rpc.CallCopyCeremonies: w.ceremonies.ServeCopy,

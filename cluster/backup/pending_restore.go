@@ -3,6 +3,7 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -59,18 +60,36 @@ func (svc *Service) storeEpoch() (epoch uint64) {
 	return epoch
 }
 
-// awaitKeys makes a locked backup the pending restore of this node, in place of any other.
-func (svc *Service) awaitKeys(b *archive.Backup, ciphertext io.Reader, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
+// isVoid reports whether a restore has expired, or another one has followed its upload.
+func (svc *Service) isVoid(storeEpoch uint64, expires time.Time) bool {
+	return svc.storeEpoch() > storeEpoch || svc.cfg.Now().After(expires)
+}
+
+// awaitKeys makes a locked backup the pending restore of the cluster, in place of any other.
+func (svc *Service) awaitKeys(
+	ctx context.Context, b *archive.Backup, ciphertext io.Reader, o fsm.RestoreOptions,
+) (fsm.RestoreReport, error) {
+	if err := svc.storePending(b, ciphertext, o); err != nil {
+		return fsm.RestoreReport{}, err
+	}
+	svc.exchangeNotices(ctx) // a member that misses it asks when it gets a key
+	return lockedReport(b), nil
+}
+
+func (svc *Service) storePending(b *archive.Backup, ciphertext io.Reader, o fsm.RestoreOptions) error {
 	h := pendingHeader{
 		Label: b.Label, Options: o, Expires: svc.cfg.Now().Add(pendingLifetime), StoreEpoch: svc.storeEpoch(),
 	}
+	if n := svc.remoteNotice(); n != nil && !h.Expires.After(n.Expires) { // the clock of that member is ahead
+		h.Expires = n.Expires.Add(time.Nanosecond)
+	}
 	head, err := json.Marshal(h)
 	if err != nil {
-		return fsm.RestoreReport{}, err
+		return err
 	}
 	file, err := svc.spoolUpload(io.MultiReader(bytes.NewReader(head), ciphertext))
 	if err != nil {
-		return fsm.RestoreReport{}, err
+		return err
 	}
 	defer file.remove()
 	p := &svc.pending
@@ -81,13 +100,13 @@ func (svc *Service) awaitKeys(b *archive.Backup, ciphertext io.Reader, o fsm.Res
 	p.keys.Reset()
 	if err := file.keepAs(svc.pendingPath()); err != nil {
 		p.loaded, p.backup = false, nil
-		return fsm.RestoreReport{}, fsm.Errorf(fsm.Unavailable,
+		return fsm.Errorf(fsm.Unavailable,
 			"cannot store the snapshot in the data directory, and nothing was restored: %v", err)
 	}
 	p.loaded, p.header, p.backup = true, h, b
 	svc.cfg.Logger.Warn("a restore waits for the unseal keys of its snapshot", "of_cluster", b.ClusterID,
 		"snapshot_index", b.Index)
-	return lockedReport(b), nil
+	return nil
 }
 
 // keepAs gives a spool a lasting name.
@@ -120,8 +139,10 @@ func (svc *Service) readPending(use func(h pendingHeader, ciphertext io.Reader) 
 	return use(h, io.MultiReader(decoder.Buffered(), content))
 }
 
-// pendingBackup returns the backup that waits for keys, or nil. It deletes one that is void.
-func (svc *Service) pendingBackup() *archive.Backup {
+// pendingBackup returns the backup that waits for keys at this node, or nil. It deletes one that is void, or
+// older than the upload at another member.
+func (svc *Service) pendingBackup() (*archive.Backup, pendingHeader) {
+	remote := svc.remoteNotice()
 	p := &svc.pending
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,45 +157,80 @@ func (svc *Service) pendingBackup() *archive.Backup {
 			svc.cfg.Logger.Warn("failed to read the snapshot that waits for unseal keys: restore it again", "error", err)
 		}
 	}
-	if p.backup != nil && (svc.storeEpoch() > p.header.StoreEpoch || svc.cfg.Now().After(p.header.Expires)) {
+	replaced := remote != nil && remote.Expires.After(p.header.Expires)
+	if p.backup != nil && (replaced || svc.isVoid(p.header.StoreEpoch, p.header.Expires)) {
 		p.backup = nil
 		p.keys.Reset()
 		os.Remove(svc.pendingPath()) // a file that stays is void after a restart too
 	}
-	return p.backup
+	return p.backup, p.header
 }
 
 // DescribePending replaces the figures of st with those of the keys for which a restore waits, if one does.
 func (svc *Service) DescribePending(st *fsm.AdmissionStatus) {
-	if b := svc.pendingBackup(); b != nil {
-		st.RestorePending, st.Nonce = true, ""
-		svc.pending.keys.Describe(st, b.UnsealKeys()...)
+	if n := cmp.Or(svc.ownNotice(), svc.remoteNotice()); n != nil {
+		st.RestorePending = true
+		st.Shares, st.Threshold, st.Progress, st.Nonce = n.Shares, n.Threshold, n.Progress, n.Nonce
 	}
 }
 
 // ResetUnsealKeys discards the keys that SubmitUnsealKey has collected. The restore keeps waiting.
-func (svc *Service) ResetUnsealKeys() { svc.pending.keys.Reset() }
+func (svc *Service) ResetUnsealKeys() {
+	if svc.cfg.Raft.Get() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(svc.cfg.Tasks.Context(), 2*noticeTimeout)
+	defer cancel()
+	if n := svc.remoteNotice(); !svc.resetOwnKeys(ctx) && n != nil {
+		svc.callHolder(ctx, n, nil) // after a failure, the status keeps showing the progress
+	}
+}
+
+// resetOwnKeys reports whether the restore waits at this node.
+func (svc *Service) resetOwnKeys(ctx context.Context) bool {
+	b, _ := svc.pendingBackup()
+	if b != nil {
+		svc.pending.keys.Reset()
+		svc.exchangeNotices(ctx)
+	}
+	return b != nil
+}
+
+// KeyTaker is the part of a member that makes restored secrets readable with their unseal keys.
+type KeyTaker interface {
+	// CheckTakesKeys returns an error while keys must open nothing on this member.
+	CheckTakesKeys() error
+	Submit(ctx context.Context, key string) error
+}
 
 // ErrOtherKey is the error of SubmitUnsealKey for a key that does not belong to the pending restore.
 var ErrOtherKey = fsm.Errorf(fsm.Invalid, "this is not one of the unseal keys that the cluster of the "+
 	"uploaded snapshot had when it saved the snapshot")
 
-// SubmitUnsealKey gives one key to the pending restore. The last required key restores the snapshot, and
-// then passes each key to adopt, which makes the restored secrets readable. If no restore is pending, the key
-// goes to adopt at once.
-func (svc *Service) SubmitUnsealKey(ctx context.Context, key string, adopt func(context.Context, string) error) error {
+// SubmitUnsealKey gives one key to the pending restore, at this member or another. The last required key restores
+// the snapshot, and then passes each key to the KeyTaker of that member. If no restore is pending, the key goes to
+// member at once.
+func (svc *Service) SubmitUnsealKey(ctx context.Context, key string, member KeyTaker) error {
+	if n := svc.remoteNotice(); n != nil && svc.ownNotice() == nil {
+		return svc.relayKey(ctx, n, key)
+	}
+	return svc.submitOwnKey(ctx, key, member)
+}
+
+func (svc *Service) submitOwnKey(ctx context.Context, key string, member KeyTaker) error {
 	p := &svc.pending
 	p.completing.Lock()
 	defer p.completing.Unlock()
-	b := svc.pendingBackup()
+	b, _ := svc.pendingBackup()
 	if b == nil {
-		return adopt(ctx, key)
+		return member.Submit(ctx, key)
 	}
 	shares, err := p.keys.Add(key, b.UnsealKeys()...)
 	if err != nil {
 		return ErrOtherKey
 	}
 	if shares == nil {
+		svc.exchangeNotices(ctx) // so that every member shows the progress
 		return nil
 	}
 	var keys []string
@@ -192,7 +248,7 @@ func (svc *Service) SubmitUnsealKey(ctx context.Context, key string, adopt func(
 	}
 	svc.pendingBackup() // deletes the file
 	for _, key := range keys {
-		if err := adopt(ctx, key); err != nil {
+		if err := member.Submit(ctx, key); err != nil {
 			return err
 		}
 	}
@@ -204,7 +260,7 @@ func (svc *Service) completePending(ctx context.Context, keys []string) error {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return err
 	}
-	if svc.pendingBackup() == nil { // the replica was behind
+	if b, _ := svc.pendingBackup(); b == nil { // the replica was behind
 		return fsm.Errorf(fsm.Invalid, "the snapshot is not restored, because another restore has followed its upload")
 	}
 	return svc.readPending(func(h pendingHeader, ciphertext io.Reader) error {

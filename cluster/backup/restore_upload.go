@@ -56,7 +56,7 @@ func (svc *Service) Restore(ctx context.Context, body io.Reader, o fsm.RestoreOp
 		return fsm.RestoreReport{}, err
 	}
 	if locked != nil {
-		return svc.awaitKeys(locked, content, o)
+		return svc.awaitKeys(ctx, locked, content, o)
 	}
 	return svc.restorePlain(ctx, content, o)
 }

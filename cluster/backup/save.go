@@ -122,6 +122,7 @@ type Service struct {
 	calls      detach.Detacher // to the folders and buckets of schedules
 	saved      sync.Map        // whether a scheduled snapshot has succeeded, by name, until this process deletes it
 	pending    pendingRestore
+	remote     remoteRestore
 
 	engineLayouts atomic.Value // storage.Layouts
 }

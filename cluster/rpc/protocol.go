@@ -73,6 +73,8 @@ const (
 	CallFollowUnsealKeys byte = 45
 	CallSwapCeremony     byte = 46
 	CallCopyCeremonies   byte = 47
+	CallPendingNotice    byte = 48
+	CallPendingKey       byte = 49
 
 	statusOK        byte = 0
 	statusNotLeader byte = 1 // not executed
@@ -101,7 +103,7 @@ func TimeoutOf(kind byte) time.Duration {
 	switch kind {
 	case CallCheck, CallCheckAll:
 		return CheckTimeout
-	case CallRestoreMoment:
+	case CallRestoreMoment, CallPendingKey: // the last key runs a restore
 		return fsm.ReplayTimeout
 	case CallVerifyArchive, CallCatchUpStandby:
 		return fsm.VerifyTimeout

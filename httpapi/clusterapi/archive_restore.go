@@ -30,15 +30,15 @@ var (
 	momentRestoreFields = rewindFields.With(accessFields)
 )
 
-func momentRoutes() []request.Route {
+func (a *API) momentRoutes() []request.Route {
 	return append(drillRoutes(), request.Route{
 		Path: moment.RestorePath, Entrance: request.BySudo, PlainFields: slices.Sorted(maps.Keys(rewindFields)),
-		Ops: request.Ops{acl.Update: request.Query(momentRestoreFields, restoreMoment).Strict().Needs(moment.Feature)},
+		Ops: request.Ops{acl.Update: request.Query(momentRestoreFields, a.restoreMoment).Strict().Needs(moment.Feature)},
 	})
 }
 
 // restoreMoment restores the cluster to a moment of an archive, or reports what that would do.
-func restoreMoment(rq *request.Context) (*wire.Response, error) {
+func (a *API) restoreMoment(rq *request.Context) (*wire.Response, error) {
 	ask, err := readMomentRestore(rq)
 	if err != nil {
 		return nil, err
@@ -57,6 +57,7 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.warnOfKeysInClear(rq, &c)
 	data := show(rq, &c, "moment", ask.Rehearsal)
 	if !ask.Access.Location.IsZero() && ask.Point == (fsm.RestorePoint{}) {
 		rq.Warn("the last write in the archive is %v old. If its cluster has served since, those writes are lost, "+

@@ -11,7 +11,7 @@ import (
 
 // Routes returns the routes of this package.
 func (a *API) Routes() []request.Route {
-	routes := slices.Concat(a.nodeRoutes(), a.raftRoutes(), a.rekeyRoutes(), a.archiveRoutes(), momentRoutes())
+	routes := slices.Concat(a.nodeRoutes(), a.raftRoutes(), a.rekeyRoutes(), a.archiveRoutes(), a.momentRoutes())
 	// Updates such as a restore act on the cluster directly, so Apply never checks their caller.
 	for _, rt := range routes {
 		if op, ok := rt.Ops[acl.Update]; ok {

@@ -67,8 +67,9 @@ func (a *API) restoreFrom(rq *request.Context, o fsm.RestoreOptions) (*wire.Resp
 	if err != nil {
 		return nil, err
 	}
+	a.warnOfKeysInClear(rq, &c)
 	if c.AwaitsKeys {
-		rq.Warn("SEALED DATA CANNOT BE READ, so nothing is restored yet. Within 24 hours, give this node %d unseal "+
+		rq.Warn("SEALED DATA CANNOT BE READ, so nothing is restored yet. Within 24 hours, give any node %d unseal "+
 			"keys of the snapshot's cluster with `grove operator unseal`. The last key restores the snapshot.",
 			c.Keys.UnsealThreshold)
 		return wire.System(showLocked(rq, &c, o.Rehearsal)), nil
@@ -150,6 +151,7 @@ func (a *API) previewRestore(rq *request.Context, o fsm.RestoreOptions) (*wire.R
 	if err != nil {
 		return nil, err
 	}
+	a.warnOfKeysInClear(rq, &c)
 	if c.AwaitsKeys {
 		rq.Warn("SEALED DATA WOULD BE UNREADABLE: the snapshot is encrypted, so a restore would wait for %d unseal "+
 			"keys of its cluster. For a plan, give them to this dry run with -keys-file.", c.Keys.UnsealThreshold)
@@ -183,6 +185,16 @@ func showPreview(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 	data := restoreData(rq, c, rehearsal)
 	data["dry_run"] = true
 	return data
+}
+
+// warnOfKeysInClear warns if another cluster's secrets come to a node that has no seal, although its configuration
+// does not ask for that. A snapshot that the client has decrypted does not show whether its cluster has a seal.
+func (a *API) warnOfKeysInClear(rq *request.Context, c *fsm.RestoreReport) {
+	inClear := a.ImpliesSeal != nil && a.ImpliesSeal()
+	if inClear && c.Cluster != rq.State.Cluster.ClusterID {
+		rq.Warn("KEYS IN CLEAR: this node has no seal, so a copy of its data directory reveals the restored secrets. " +
+			"Seal each node with `grove operator unseal -migrate`, or add a seal block")
+	}
 }
 
 // warnOfKeys says what it takes to decrypt a snapshot that this cluster cannot decrypt.
@@ -235,6 +247,8 @@ func warnOfOtherSystems(rq *request.Context, c *fsm.RestoreReport, rehearsal boo
 	case rehearsal:
 		rq.Warn("REHEARSAL: until `grove operator take-over`, this cluster ends no restored lease in another system, " +
 			"rotates no database password, sends no notice, runs no plugin and asks no old server.")
+	case leavesCopy(rq, c) && c.AwaitsKeys && !rq.Fields.Boolean("dry_run"):
+		rq.Warn("After the last key, %s", copyWarning)
 	case leavesCopy(rq, c):
 		warnOfCopy(rq)
 	case c.Cluster != "" && c.Cluster != rq.State.Cluster.ClusterID:

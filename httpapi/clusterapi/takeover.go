@@ -41,7 +41,7 @@ func leavesCopy(rq *request.Context, c *fsm.RestoreReport) bool {
 	return (c.Copy || becomesCopy) && !rq.Fields.Boolean(takeOverField)
 }
 
-func warnOfCopy(rq *request.Context) {
-	rq.Warn("THIS IS A COPY of another cluster, so it rotates no restored password, runs no secrets plugin, and ends "+
-		"restored leases in other systems only at their maximum TTL. To replace that cluster, %s", engine.TakeoverAdvice)
-}
+const copyWarning = "THIS IS A COPY of another cluster, so it rotates no restored password, runs no secrets plugin, " +
+	"and ends restored leases in other systems only at their maximum TTL. To replace that cluster, " + engine.TakeoverAdvice
+
+func warnOfCopy(rq *request.Context) { rq.Warn("%s", copyWarning) }

@@ -34,6 +34,12 @@ type Admission interface {
 	RetryJoin(ctx context.Context, apiAddr, token string, nonVoter bool)
 }
 
+// pendingFinder is implemented by an Admission whose other members may hold a snapshot that waits for keys.
+type pendingFinder interface {
+	// FindPendingRestore updates AdmissionStatus. The error names the members that have not answered.
+	FindPendingRestore(ctx context.Context) error
+}
+
 // UnsealKeys makes the unseal keys the seal of a node, and replaces them without a moment in which
 // nobody holds keys that work.
 type UnsealKeys interface {
@@ -99,15 +105,19 @@ func (a *API) admissionStatus() fsm.AdmissionStatus {
 	return a.Admission.AdmissionStatus()
 }
 
-// unseal gives a key to a node that waits to join, or that has received a snapshot which it cannot
+// unseal gives a key to a node that waits to join, or whose cluster has received a snapshot which it cannot
 // decrypt. A member also takes keys for a migration and for an unfinished rekey, and ignores others.
 func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 	key := strings.TrimSpace(rq.Fields.Text("key"))
 	var current bool
+	var unanswered error
 	if st := a.Cluster.Status(); key != "" && st.Initialized && st.Leader.ID != "" {
 		// A follower that has not applied a restore yet would ignore the key. Scripts also send spare
 		// keys to nodes without a quorum, so a failure is not an error.
 		current = rq.Barrier() == nil
+		if finder, ok := a.Admission.(pendingFinder); ok {
+			unanswered = finder.FindPendingRestore(rq.Ctx)
+		}
 	}
 	st, admission := a.Cluster.Status(), a.admissionStatus()
 	switch {
@@ -139,6 +149,9 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		return nil, errRefusedKey
 	case current && presentKeys(rq).Interim && !a.isKeyOf(presentKeys(rq).Set(), key):
 		rq.Advise("the key has changed nothing: keep the unseal keys that this cluster had before the restore")
+	case current && unanswered != nil && admission.Threshold > 0 && !a.isKeyOf(presentKeys(rq).Set(), key):
+		rq.Advise("the key has changed nothing. If it is for an uploaded snapshot, send it again when the node "+
+			"that has received the upload is unsealed: %v", unanswered)
 	case admission.Threshold == 0:
 		rq.Advise("the key has changed nothing, and this cluster has no unseal keys: run `grove operator rekey` " +
 			"to get keys that open its snapshots")
@@ -229,7 +242,7 @@ func describeAdmission(body map[string]any, st fsm.AdmissionStatus) {
 		addWarning(body, unfinishedRekeyWarning)
 	}
 	if st.RestorePending {
-		addWarning(body, "an uploaded snapshot is not restored yet: give this node the unseal keys of that snapshot "+
+		addWarning(body, "an uploaded snapshot is not restored yet: give any node the unseal keys of that snapshot "+
 			"with `grove operator unseal`. The last key replaces the state of the cluster")
 	} else if st.Restored {
 		addWarning(body, "the secrets of a restored snapshot cannot be read yet: "+

@@ -99,7 +99,7 @@ func newOperatorUnseal(env *process.Env) *cobra.Command {
 	c.Long = "Give one unseal key to a sealed node, or to one that has found its cluster through retry_join or " +
 		"`grove operator raft join`. The node starts or joins when it has enough keys. " +
 		"After the restore of another cluster's snapshot, the keys of that cluster make its secrets readable. " +
-		"If the snapshot is encrypted, give them to the node that has received it: the last key runs the restore. " +
+		"If the snapshot is encrypted, any node takes them, and the last key runs the restore. " +
 		"On other members, the command changes nothing, and fails only while the archive may lack such keys. " +
 		"Without KEY, it asks for the key; - reads it from standard input, and @file from a file."
 	ignoreArchive.register(c)

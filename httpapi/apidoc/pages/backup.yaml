@@ -53,8 +53,8 @@ routes:
     like: POST sys/storage/raft/snapshot
     summary: Restores a snapshot, even if another cluster saved it.
     description: The cluster needs the `seal` block of the other one, or must have been initialized
-      with its seal key. Otherwise, send the snapshot's unseal keys to `sys/unseal` of the same node.
-      An encrypted snapshot waits there for up to 24 hours, and the last key restores it. Afterwards, only the
+      with its seal key. Otherwise, send the snapshot's unseal keys to `sys/unseal`.
+      An encrypted snapshot takes them through any node, waits for up to 24 hours, and the last key restores it. Afterwards, only the
       tokens of the snapshot work, and the cluster is a [copy](../backups.md#a-copy-of-another-cluster) until it
       takes over.
     errors:

@@ -56,3 +56,41 @@ func TestEncryptedBackupIsReadOnlyWithItsKeys(t *testing.T) {
 		t.Errorf("got %v, want the uploaded file deleted", err)
 	}
 }
+
+// TestUploadAndKeysMayReachDifferentNodes is a recovery through a load balancer.
+func TestUploadAndKeysMayReachDifferentNodes(t *testing.T) {
+	t.Parallel()
+	old, keys := startSealed(t, 1)
+	file := filepath.Join(t.TempDir(), "backup")
+	old.WantOutput(old.Nodes[0], 0, "encrypted", "operator", "raft", "snapshot", "save", file)
+	old.Kill()
+
+	c, ownKeys := startSealed(t, 3)
+	first, second, holder := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	c.unseal(first, keys[0]) // as in Vault, an unsealed node ignores a key
+	c.WantOutput(second, 0, "nothing is restored yet", "operator", "raft", "snapshot", "restore", "-force", file)
+	c.WantOutput(holder, 0, "After the last key", "operator", "raft", "snapshot", "restore", "-force", file)
+	if _, err := os.Stat(filepath.Join(second.Data(), "pending-restore")); !os.IsNotExist(err) {
+		t.Errorf("got %v, want the earlier upload deleted", err)
+	}
+	c.WantOutput(first, 2, "not one of the unseal keys", "operator", "unseal", strings.Repeat("02", 33))
+	c.WantOutput(first, 0, "1/2", "operator", "unseal", keys[0])
+	c.wantSealStatus(second, map[string]any{"progress": 1.0})
+	c.WantOutput(second, 0, "not restored yet", "operator", "unseal", "-reset")
+	c.wantSealStatus(first, map[string]any{"progress": 0.0})
+
+	holder.Kill()
+	c.AwaitStatus(200, first, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.WantOutput(first, 2, "node "+holder.Name+" has the uploaded snapshot", "operator", "unseal", keys[0])
+	c.restartSealed(ownKeys, c.Nodes...) // each node forgets what the others have announced
+	c.AwaitVoters(3)
+
+	c.unseal(first, keys[0])
+	c.unseal(second, keys[2])
+	c.wantSealStatus(second, map[string]any{"progress": 0.0, "warnings": nil})
+	c.Root = old.Root
+	c.unseal(holder, keys[1]) // a spare key
+	c.wantKeptSecret()
+	c.restartSealed(keys, c.Nodes...)
+	c.wantKeptSecret()
+}

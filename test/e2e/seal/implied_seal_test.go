@@ -65,6 +65,48 @@ func TestImpliedSealLastsThroughRekeyAndRestart(t *testing.T) {
 	c.wantKeptSecret()
 }
 
+func TestEmptyNodeReturnsAtOnceWithOneRoundOfKeys(t *testing.T) {
+	t.Parallel()
+	c, keys := startSealed(t, 3)
+	last := c.Nodes[2]
+	c.emptyDataDir(last)
+	c.Restart(last)
+	c.AwaitStatus(200, last, "PUT", "sys/unseal", "", map[string]any{"key": keys[0]})
+	c.unseal(last, keys[1])
+	c.wantKeptSecret()
+}
+
+func TestRestoreWarnsOfKeysInClearUnlessTheNodeAsks(t *testing.T) {
+	t.Parallel()
+	const warning = "KEYS IN CLEAR"
+	old, keys := startSealed(t, 1)
+	file, keysFile := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "keys")
+	if err := os.WriteFile(keysFile, []byte(strings.Join(keys, "\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	old.WantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
+	c := start(t, 1)
+	nd := c.Nodes[0]
+	restore := func(want string, flags ...string) string {
+		return c.WantOutput(nd, 0, want, append([]string{"operator", "raft", "snapshot", "restore", "-force"}, append(flags, file)...)...)
+	}
+	if out := restore("", "-dry-run"); strings.Contains(out, warning) {
+		t.Errorf("with the disabled seal: got %q, want no warning of it", out)
+	}
+	c.restartWithoutSealBlock(nd)
+	c.AwaitVoters(1)
+	restore(warning, "-dry-run")
+	restore(warning, "-dry-run", "-keys-file="+keysFile)
+	restore("unseal -migrate")
+	c.unseal(nd, keys[:2]...)
+	c.Root = old.Root
+	for _, key := range keys[:2] {
+		c.WantOutput(nd, 0, "", "operator", "unseal", "-migrate", key)
+	}
+	c.wantStoredSeal(nd, "shamir")
+	c.wantKeptSecret()
+}
+
 func TestFounderWithoutKeyHoldersRefuses(t *testing.T) {
 	t.Parallel()
 	const choices = `seal "shamir" { disabled = true }`
@@ -106,7 +148,7 @@ func TestFounderWithoutKeyHoldersRefuses(t *testing.T) {
 		c := newClusterWithOnly(t, 2, initializeExample(t))
 		c.Restart(c.Nodes...)
 		c.Await("the founder exits", func() bool { return !c.Nodes[0].Running() })
-		c.awaitLog(c.Nodes[0], choices)
+		c.awaitLog(c.Nodes[0], "\n  "+choices) // on a line of its own, so that it can be copied
 		for _, nd := range c.Nodes {
 			c.wantNoCredentials(nd)
 		}
