@@ -163,6 +163,7 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 		}
 	}
 	stored, before := *c, a.databaseID(c)
+	replaced := a.loginReplacedBy(rq, c)
 	warnings, err := d.updateConfig(ctx, rq, c, a)
 	if err != nil {
 		return nil, err
@@ -172,6 +173,11 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 		return nil, err
 	}
 	verify := func() (err error) {
+		if replaced != nil {
+			if err := replaced.checkSuccessor(ctx, rq.Outside, p, c, a); err != nil {
+				return err
+			}
+		}
 		if len(a.Candidates) > 0 && !c.Unverified {
 			err = a.chooseCandidate(ctx, rq.Outside, p)
 		} else {
@@ -232,6 +238,7 @@ func (d *backend) updateConfig(ctx context.Context, rq *engine.Request, c *confi
 	engine.Set(rq.Values, "username", &a.Username)
 	if rq.Has("password") {
 		a.Password, a.Next, a.Candidates, c.Pending = rq.Text("password"), "", nil, 0
+		a.Supplied = passwordDigest(a.Password)
 	} else if rq.Has("username") {
 		a.Candidates = slices.DeleteFunc(a.Candidates, func(login candidate) bool { return login.Username != a.Username })
 	}

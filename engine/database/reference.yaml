@@ -10,7 +10,8 @@ routes:
   - route: POST config/{name}
     summary: Creates or changes a connection.
     description: Write `{{username}}` and `{{password}}` in `connection_url`, so that Grove can
-      change the password later.
+      change the password later. After `rotate-root`, Grove logs in with a new `password` for the same
+      account even if `verify_connection` is false, and keeps the generated one if that fails.
     parameters:
       name: (example main) The name of the connection.
       plugin_name: The kind of database. Use the plugin for MySQL for MariaDB too. It may also name a

@@ -15,6 +15,9 @@ import (
 type account struct {
 	Username string `json:"username,omitempty"`
 	Password string `json:"password,omitempty"`
+	// Supplied is the passwordDigest of the last password that a client has written. Any other password
+	// counts as generated, also that of a release that has not recorded this.
+	Supplied string `json:"supplied,omitempty"`
 	// Next is the new password of an unfinished root rotation. While it is set, either Next or
 	// Password may be the valid one.
 	Next   string                     `json:"next,omitempty"`

@@ -49,7 +49,7 @@ func newPKIIssue(env *process.Env) *cobra.Command {
 		})
 	c.Long = "Generate a key in MOUNT, have the issuer PARENT sign it, and import the certificate with its chain. " +
 		"The fields are those of sign-intermediate, and key_type, key_bits and key_name, or key_ref for an " +
-		"existing key. The new issuer becomes the default only if the mount has none."
+		"existing key. The new issuer becomes the default only if the mount has no valid one."
 	c.Example = `  grove pki issue -issuer_name=services-1 pki-root/issuer/default pki common_name="Example Services" ttl=8760h`
 	c.Flags().StringVar(&name, "issuer_name", "", "name of the new issuer")
 	return c

@@ -35,6 +35,8 @@ type authority struct {
 	URLs          urlConfig     `json:"urls"`
 	Cluster       clusterConfig `json:"cluster"`
 	CRL           crlConfig     `json:"crl"`
+	// Deleted identifies the most recently deleted keys and issuers; see deleted.go.
+	Deleted []string `json:"deleted,omitempty"`
 	// Changes counts the writes. Each makes all nodes drop their opened keys and signed CRLs.
 	Changes uint64 `json:"changes"`
 
@@ -231,7 +233,7 @@ func (a *authority) addKey(rq *engine.Request, private crypto.Signer, name strin
 	for _, i := range a.Issuers {
 		if bytes.Equal(i.cert.RawSubjectPublicKeyInfo, public) {
 			i.key = k
-			a.offerAsDefault(i)
+			a.offerAsDefault(rq, i)
 		}
 	}
 	return k, true, nil
@@ -264,16 +266,30 @@ func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name stri
 	i.dropImpossibleUsages()
 	a.Issuers = append(a.Issuers, i)
 	a.bySigner[i.signer] = append(siblings, i)
-	a.offerAsDefault(i)
+	a.offerAsDefault(rq, i)
 	return i, true, nil
 }
 
-// offerAsDefault lets no revoked issuer replace the default, because a repeated import can bring one back.
-func (a *authority) offerAsDefault(i *issuer) {
-	replaces := a.FollowsLatest && i.RevokedAt == 0
-	if i.key != nil && (a.DefaultIssuer == "" || replaces) {
+// isValid reports whether an issuer has neither expired nor been revoked.
+func (i *issuer) isValid(rq *engine.Request) bool { return i.RevokedAt == 0 && !isExpired(rq, i.cert) }
+
+// offerAsDefault makes an issuer that has just got its key the default, if the mount has no valid one or
+// follows the latest. A repeated import can bring back an issuer that has ended, which replaces no other.
+func (a *authority) offerAsDefault(rq *engine.Request, i *issuer) {
+	if i.key == nil {
+		return
+	}
+	present := a.findIssuer(defaultRef)
+	mayReplace := i.isValid(rq) && !a.wasDeleted(i.deletionMark())
+	if present == nil || (mayReplace && (a.FollowsLatest || !present.isValid(rq))) {
 		a.DefaultIssuer = i.ID
 	}
+}
+
+// notDefaultWarning is for a new issuer, whose certificate a client may take for that of the signer.
+func (a *authority) notDefaultWarning(i *issuer) string {
+	return fmt.Sprintf("The new issuer %s does not sign yet, because %s stays the default. To make it sign, "+
+		"write default=%[1]s to config/issuers, or name it in the issuer_ref of a role.", i.ID, a.DefaultIssuer)
 }
 
 // open decrypts the key, once for each version of the authority.

@@ -157,13 +157,14 @@ func (e *Engine) generateRoot(isRotation bool) changeHandler {
 	}
 }
 
-// refuseRepeatedRoot refuses the subject of a valid root. A repeated set-up would otherwise hand out a root
-// that signs nothing. It must not get the present root either: Terraform would delete that as the replaced one.
+// refuseRepeatedRoot refuses the subject of a valid root with a key. A repeated set-up would otherwise hand
+// out a root that signs nothing. It must not get the present root either: Terraform would delete that as the
+// replaced one.
 func (a *authority) refuseRepeatedRoot(rq *engine.Request, subject pkix.Name) error {
 	wanted := subject.String()
 	for _, i := range a.Issuers {
-		isValidRoot := i.isRoot() && i.RevokedAt == 0 && !isExpired(rq, i.cert)
-		if isValidRoot && strings.EqualFold(i.cert.Subject.String(), wanted) {
+		isSigningRoot := i.isRoot() && i.key != nil && i.isValid(rq)
+		if isSigningRoot && strings.EqualFold(i.cert.Subject.String(), wanted) {
 			return engine.Invalid("the mount already has a valid root with the subject %.200q: read it at issuer/%s, "+
 				"or add another one with root/rotate or with a new issuer_name", wanted, i.ID)
 		}
@@ -194,6 +195,9 @@ func (d *draft) finishRoot(ctx context.Context, rq *engine.Request, isRotation b
 	if err := d.authority.findParents(ctx, earlier); err != nil {
 		return nil, err
 	}
+	if !isRotation {
+		d.settleDefault()
+	}
 	rs, err := d.finishCA(rq)
 	if err != nil {
 		return nil, err
@@ -202,6 +206,18 @@ func (d *draft) finishRoot(ctx context.Context, rq *engine.Request, isRotation b
 	rs.Data["issuer_id"], rs.Data["issuer_name"] = d.issuer.ID, d.issuer.Name
 	rs.Data["key_id"], rs.Data["key_name"] = d.issuer.key.ID, d.issuer.key.Name
 	return rs, nil
+}
+
+// settleDefault lets a new root replace a default issuer without a key, which a migration leaves behind.
+// An import must not do that, because the key of the default may be the next one to arrive.
+func (d *draft) settleDefault() {
+	a := d.authority
+	switch present := a.findIssuer(defaultRef); {
+	case present.key == nil:
+		a.DefaultIssuer = d.issuer.ID
+	case present != d.issuer:
+		d.warn("%s", a.notDefaultWarning(d.issuer))
+	}
 }
 
 // finishCA records the signed certificate of a CA and returns the response.

@@ -82,6 +82,9 @@ func importBundle(field string, withKeys bool) changeHandler {
 func (a *authority) addBundle(ctx context.Context, rq *engine.Request, b bundle) (*engine.Response, error) {
 	keys, issuers, mapping := map[bool][]keyID{}, map[bool][]issuerID{}, map[issuerID]keyID{}
 	for _, private := range b.keys {
+		if err := a.admitKey(private, ""); err != nil {
+			return nil, err
+		}
 		k, added, err := a.addKey(rq, private, "")
 		if err != nil {
 			return nil, err
@@ -108,6 +111,10 @@ func (a *authority) addBundle(ctx context.Context, rq *engine.Request, b bundle)
 	if a.DefaultIssuer == "" {
 		rs.Warnings = []string{"The mount has no default issuer, because it has the private key of none of them."}
 	}
+	signer := find(a.Issuers[earlier:], func(i *issuer) bool { return i.key != nil })
+	if signer != nil && !slices.Contains(issuers[true], a.DefaultIssuer) {
+		rs.Warnings = append(rs.Warnings, a.notDefaultWarning(signer))
+	}
 	for _, i := range a.Issuers {
 		if mapping[i.ID] != "" || slices.Contains(keys[true], i.keyID()) {
 			rs.Warnings = append(rs.Warnings, a.crlWarnings(i.signer)...)
@@ -130,6 +137,9 @@ func importKey(ctx context.Context, a *authority, rq *engine.Request) (*engine.R
 		return nil, engine.Invalid("pem_bundle must hold one private key and nothing else")
 	}
 	if err := a.checkNewNames(rq); err != nil {
+		return nil, err
+	}
+	if err := a.admitKey(b.keys[0], rq.Text("key_name")); err != nil {
 		return nil, err
 	}
 	k, added, err := a.addKey(rq, b.keys[0], rq.Text("key_name"))

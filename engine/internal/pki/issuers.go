@@ -250,6 +250,7 @@ func deleteIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.
 		deleteMissing(rq, issuerPrefix, rq.Text("issuer_ref"))
 		return nil, nil
 	}
+	a.markDeleted(i.deletionMark())
 	isDeleted := func(other *issuer) bool { return other == i }
 	a.Issuers = slices.DeleteFunc(a.Issuers, isDeleted)
 	a.bySigner[i.signer] = slices.DeleteFunc(a.bySigner[i.signer], isDeleted)
@@ -263,6 +264,12 @@ func deleteIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.
 func deleteAllIssuers(_ context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
 	rq.Storage.DeletePrefix(issuerPrefix) // for the reason in deleteMissing
 	rq.Storage.DeletePrefix(keyPrefix)
+	for _, i := range a.Issuers {
+		a.markDeleted(i.deletionMark())
+	}
+	for _, k := range a.Keys {
+		a.markDeleted(k.deletionMark())
+	}
 	a.Issuers, a.Keys, a.DefaultIssuer, a.DefaultKey = nil, nil, "", ""
 	clear(a.bySigner)
 	return &engine.Response{Warnings: []string{"All issuers and keys of the mount are deleted."}}, nil

@@ -55,6 +55,7 @@ func deleteKey(_ context.Context, a *authority, rq *engine.Request) (*engine.Res
 	if i := find(a.Issuers, func(i *issuer) bool { return i.key == k }); i != nil {
 		return nil, engine.Invalid("issuer %s uses the key: delete the issuer first", i.ID)
 	}
+	a.markDeleted(k.deletionMark())
 	if a.Keys = slices.DeleteFunc(a.Keys, func(other *key) bool { return other == k }); a.DefaultKey == k.ID {
 		a.DefaultKey = ""
 	}

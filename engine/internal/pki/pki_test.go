@@ -323,9 +323,65 @@ func TestRootThatHasEndedCanBeGeneratedAgain(t *testing.T) {
 	m := newMount(t)
 	again := values{"common_name": "Root", "key_type": "ec", "ttl": time.Hour}
 	m.Write("issuer/default/revoke", nil)
-	m.Write("root/generate/internal", with(again, nil))
+	m.wantDefault(m.Write("root/generate/internal", with(again, nil))["issuer_id"])
 	m.Now = m.Now.Add(2 * time.Hour)
-	m.Write("root/generate/internal", with(again, nil))
+	m.wantDefault(m.Write("root/generate/internal", with(again, nil))["issuer_id"])
+}
+
+func (m testMount) wantDefault(id any) {
+	m.Helper()
+	m.Is(m.Must(engine.Read, "config/issuers", nil), "default", id)
+}
+
+func TestRootWithoutAKeyCanBeGeneratedAgain(t *testing.T) {
+	m := newMount(t)
+	m.Must(engine.Delete, "root", nil)
+	id := m.Write("issuers/import/cert", values{"pem_bundle": pemOf(m.root)})["imported_issuers"].([]issuerID)[0]
+	m.Write("config/issuers", values{"default": string(id)})
+	m.wantDefault(m.Write("root/generate/internal", values{"common_name": "Root", "key_type": "ec"})["issuer_id"])
+}
+
+func TestNewIssuerThatDoesNotSignSaysSo(t *testing.T) {
+	m := newMount(t)
+	m.Warns("root/generate/internal", values{"common_name": "Root", "key_type": "ec", "issuer_name": "again", "ttl": time.Hour},
+		"does not sign yet")
+	signed := func() values {
+		csr := m.Write("intermediate/generate/internal", values{"common_name": "Sub", "key_type": "ec"})["csr"]
+		return values{"certificate": pemOf(m.certify("root/sign-intermediate", values{"csr": csr, "ttl": time.Hour}))}
+	}
+	m.Warns("intermediate/set-signed", signed(), "config/issuers")
+	m.Write("config/issuers", values{"default_follows_latest_issuer": true})
+	m.Warns("intermediate/set-signed", signed())
+}
+
+func TestRepeatedImportDoesNotUndoARotation(t *testing.T) {
+	m := newMount(t)
+	m.Write("config/issuers", values{"default_follows_latest_issuer": true})
+	old := m.Write("root/generate/exported", values{"common_name": "Old", "key_type": "ec", "format": "pem_bundle"})
+	bundle, key := values{"pem_bundle": old["certificate"]}, values{"pem_bundle": old["private_key"]}
+	issuerPath, id := "issuer/"+string(old["issuer_id"].(issuerID)), string(old["key_id"].(keyID))
+	next := m.Write("root/rotate/internal", values{"common_name": "Next", "key_type": "ec"})["issuer_id"]
+
+	m.Must(engine.Delete, issuerPath, nil)
+	m.Write("config/ca", with(bundle, nil))
+	m.wantDefault(next)
+
+	m.Must(engine.Delete, issuerPath, nil)
+	m.Must(engine.Delete, "key/"+id, nil)
+	m.Refused(fsm.Invalid, "was deleted", engine.Write, "config/ca", with(bundle, nil))
+	m.Refused(fsm.Invalid, "was deleted", engine.Write, "issuers/import/bundle", with(bundle, nil))
+	m.Refused(fsm.Invalid, "key_name=restored-"+id, engine.Write, "keys/import", with(key, values{"key_name": "old"}))
+	m.Write("keys/import", with(key, values{"key_name": "restored-" + id}))
+	m.Write("config/ca", with(bundle, nil))
+	m.wantDefault(next)
+
+	m.Must(engine.Delete, "root", nil)
+	other := m.Write("root/generate/exported", values{"common_name": "Other", "key_type": "ec", "format": "pem_bundle"})
+	m.Refused(fsm.Invalid, "was deleted", engine.Write, "config/ca", with(bundle, nil))
+	m.Must(engine.Delete, "root", nil)
+	m.Write("config/ca", values{"pem_bundle": other["certificate"]})
+	m.Write("config/ca", with(bundle, nil))
+	m.wantDefault(old["issuer_id"])
 }
 
 func TestRepeatedImportOfARevokedIssuerKeepsTheDefault(t *testing.T) {

@@ -140,8 +140,8 @@ routes:
       key_id: (string) The ID of the key.
       key_name: (string) Its name.
     errors:
-      400: A name is in use. Or the request has no `issuer_name`, and the subject of a root that has neither
-        expired nor been revoked, which only `root/rotate` accepts.
+      400: A name is in use. Or the request has no `issuer_name`, and the subject of a root that has its key and
+        has neither expired nor been revoked, which only `root/rotate` accepts.
     example: {common_name: Example Root, issuer_name: root-1, key_type: ec, ttl: 720h}
 
   - route: POST issuers/generate/root/{exported}
@@ -214,6 +214,8 @@ routes:
 
   - route: POST intermediate/set-signed
     summary: Imports the certificate of an intermediate CA, and those of its ancestors.
+    description: A new issuer with a key becomes the default if the mount has no valid one, or has
+      `default_follows_latest_issuer`. Otherwise, a warning says that it does not sign yet.
     parameters:
       certificate: (required) The certificates in PEM.
     data:
@@ -246,6 +248,8 @@ routes:
   - route: POST issuers/import/bundle
     summary: Imports CA certificates and private keys. Those that the mount has already are skipped.
     like: POST intermediate/set-signed
+    errors:
+      400: A key was deleted from the mount, which has another issuer. `keys/import` can bring it back.
     example: {pem_bundle: <CA certificate and key>}
 
   - route: POST issuers/import/cert
@@ -311,6 +315,8 @@ routes:
 
   - route: POST keys/import
     summary: Imports a private key.
+    description: While the mount has an issuer with a key, a key that was deleted from it needs the `key_name`
+      `restored-ID`, with its ID.
     parameters:
       pem_bundle: (required) One unencrypted private key in PEM.
     data:

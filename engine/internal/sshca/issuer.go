@@ -207,8 +207,9 @@ func obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, 
 }
 
 // errConfigured starts with the words that bank-vaults recognizes.
-var errConfigured = engine.Invalid("keys are already configured; delete them before reconfiguring, or rotate: " +
-	"write issuers/import/NAME, let the hosts trust that key, and choose it at config/issuers")
+var errConfigured = engine.Invalid("keys are already configured; delete them before reconfiguring " +
+	"only if no host trusts them. Read the present key at config/ca. To rotate it, write issuers/import/NAME, " +
+	"let the hosts trust that key, and choose it at config/issuers")
 
 // writeCA sets the first issuer of a mount. It accepts the same key again, because set-up scripts run
 // more than once.

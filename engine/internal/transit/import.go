@@ -69,8 +69,8 @@ func (b *backend) importVersion(ctx context.Context, rq *engine.Request, k *key)
 	return nil, cmp.Or(err, k.save())
 }
 
-// addImportedVersion adds no material that the key has. A repeated import would otherwise change the HMAC
-// key, or bring a retired version back into use.
+// addImportedVersion adds no material that the key has or had. A repeated import would otherwise change
+// the HMAC key, or bring a retired version back into use.
 func (k *key) addImportedVersion(ctx context.Context, v *version) error {
 	turns := turnsOf(k.rq)
 	defer turns.stop()
@@ -89,6 +89,9 @@ func (k *key) addImportedVersion(ctx context.Context, v *version) error {
 			return engine.Invalid("version %d of the key has this material already: import new material, "+
 				"or set version=%[1]d to add the private key that it lacks", n)
 		}
+	}
+	if err := k.checkNotTrimmed(v); err != nil {
+		return err
 	}
 	return k.addVersion(v)
 }

@@ -59,6 +59,9 @@ type settings struct {
 	KeepVersions int           `json:"keep_versions,omitempty"`
 	KeepSince    token.Instant `json:"keep_since,omitempty"`
 
+	// Trimmed has the sealed digests of the trimmed versions of an imported key; see rememberTrimmed.
+	Trimmed []byte `json:"trimmed,omitempty"`
+
 	// Restored is the time of the last restore from a backup, and RestoredVersion the latest in that.
 	Restored        token.Instant `json:"restored,omitempty"`
 	RestoredVersion int           `json:"restored_version,omitempty"`

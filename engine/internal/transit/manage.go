@@ -112,6 +112,9 @@ func (k *key) checkSameKind(requested settings) error {
 		{"derived", k.rq.Has("derived"), requested.Derived, k.Derived},
 		{"convergent_encryption", k.rq.Has("convergent_encryption"), requested.Convergent, k.Convergent},
 		{"key_size", k.rq.Integer("key_size") != 0, requested.Size, k.Size},
+		// These two can still be turned on, but never off.
+		{"exportable", k.rq.Has("exportable") && k.Exportable, requested.Exportable, true},
+		{"allow_plaintext_backup", k.rq.Has("allow_plaintext_backup") && k.BackupAllowed, requested.BackupAllowed, true},
 	} {
 		if field.isSet && field.sent != field.stored {
 			return engine.Invalid("key %s already exists with %s=%v, which cannot change: "+

@@ -106,7 +106,9 @@ func (b *backend) maintainKey(ctx context.Context, k *key) error {
 		return err
 	}
 	if first > k.oldest() {
-		k.destroyBefore(first)
+		if err := k.destroyBefore(first); err != nil {
+			return err
+		}
 		return k.save()
 	}
 	if k.RotationPeriod == 0 || k.SoftDeleted {

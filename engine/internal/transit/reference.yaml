@@ -82,6 +82,7 @@ routes:
       +: transit_key
     errors:
       400: The key exists with another `type`, `derived`, `convergent_encryption` or `key_size` than the request names.
+        Or it has `exportable` or `allow_plaintext_backup`, and the request sends false.
       503: Too many RSA keys are being generated on this node.
     example: {type: rsa-2048, exportable: true, allow_plaintext_backup: true}
 
@@ -331,6 +332,7 @@ routes:
     like: POST keys/{name}/import
     summary: Adds a version to an imported key.
     description: The material of the latest version changes nothing, and that of an earlier one is refused.
+      That includes the last 1,000 versions that were trimmed.
     parameters:
       version: An existing version that has only its public key, and gets its private key.
     example:

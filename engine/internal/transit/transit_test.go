@@ -268,6 +268,12 @@ func TestRepeatedCreationKeepsTheKey(t *testing.T) {
 	m.refuses("derived=true", "keys/k", values{"derived": false})
 	m.refuses("convergent_encryption=false", "keys/k", with(kind, values{"convergent_encryption": true}))
 	m.refuses("key_size=64", "keys/mac", values{"type": "hmac", "key_size": int64(32)})
+	for _, name := range []string{"exportable", "allow_plaintext_backup"} {
+		m.Warns("keys/k", values{name: false}, "already existed")
+		m.Write("keys/k/config", values{name: true})
+		m.Warns("keys/k", values{name: true}, "already existed")
+		m.refuses(name+"=true", "keys/k", values{name: false})
+	}
 
 	m.Must(engine.Delete, "keys/k/soft-delete", nil)
 	m.Has(m.Write("keys/k", with(kind)), values{"soft_deleted": true, "latest_version": 1})
@@ -291,6 +297,18 @@ func TestRepeatedImportAddsNoVersion(t *testing.T) {
 		}
 		m.refuses("version 1 of the key has this material", path+"/import_version", wrapped("1"))
 		m.Is(m.Must(engine.Read, path, nil), "latest_version", 2)
+
+		m.Write("keys/"+source+"/rotate", nil)
+		m.Write(path+"/import_version", wrapped("3"))
+		for _, first := range []int64{2, 3} {
+			m.Write(path+"/config", values{"min_decryption_version": first, "min_encryption_version": first})
+			m.Write(path+"/trim", values{"min_available_version": first})
+		}
+		m.refuses("a trimmed version", path+"/import_version", wrapped("1"))
+		m.refuses("a trimmed version", path+"/import_version", wrapped("2"))
+		m.Write("keys/"+source+"/rotate", nil)
+		m.Write(path+"/import_version", wrapped("4"))
+		m.Is(m.Must(engine.Read, path, nil), "latest_version", 4)
 	}
 }
 

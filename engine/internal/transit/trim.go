@@ -38,14 +38,16 @@ func trim(_ context.Context, k *key) error {
 		return engine.Invalid("minimum available version cannot be greater than minimum decryption version, %d",
 			k.MinDecryption)
 	default:
-		k.destroyBefore(int(n))
-		return nil
+		return k.destroyBefore(int(n))
 	}
 }
 
 // destroyBefore deletes the versions below a number. It deletes whole millions and thousands by their
 // prefixes, so that one transaction can trim any number of versions.
-func (k *key) destroyBefore(first int) {
+func (k *key) destroyBefore(first int) error {
+	if err := k.rememberTrimmed(first); err != nil {
+		return err
+	}
 	for n := k.oldest(); n < first; {
 		entry, size := k.versionEntry(n), 1
 		for nextMultiple(n, size*1000) <= first {
@@ -59,6 +61,7 @@ func (k *key) destroyBefore(first int) {
 		n = max(nextMultiple(n, size), k.oldest())
 	}
 	k.MinAvailable = first
+	return nil
 }
 
 // nextMultiple returns the first multiple of size that is greater than n.
