@@ -9,13 +9,13 @@ import (
 var layout = &storage.Layout{Objects: []storage.Object{
 	{
 		Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex,
-		Admits: needsNoSecretID, SecretFields: []string{"role_id", "padded_role_id"},
+		Admits: needsNoSecretID, SecretFields: []string{"role_id", "padded_role_id", "unbound"},
 	},
 	{Prefix: "role_id/", Class: storage.Auxiliary},
 	// A new secret ID comes with the deletion of expired ones, and must not hold with that.
 	{
 		Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex, SecretID: describeSecret,
-		Admits: storage.Always,
+		Admits: storage.Always, CreatedField: "created",
 	},
 	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
 	{Prefix: "barred/", Class: storage.Auxiliary},

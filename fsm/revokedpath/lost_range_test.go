@@ -13,7 +13,7 @@ func TestLostRanges(t *testing.T) {
 	var b Table
 	at := func(i uint64) Version { return Version{i / 10, i} }
 	for i := range uint64(MaxLostRanges) {
-		b.AddLostRange(LostRange{at(10*i + 3), at(10*i + 7), 1, 5})
+		b.AddLostRange(LostRange{at(10*i + 3), at(10*i + 7), 1, 5, 0})
 	}
 	wantRevoked := func(i uint64, want bool) {
 		t.Helper()
@@ -26,7 +26,7 @@ func TestLostRanges(t *testing.T) {
 	}
 	last := at(10*MaxLostRanges + 7)
 	before := b
-	b.AddLostRange(LostRange{at(10*MaxLostRanges + 3), last, 1, 0})
+	b.AddLostRange(LostRange{at(10*MaxLostRanges + 3), last, 1, 0, 0})
 	wantRevoked(3, false)
 	wantRevoked(8, true) // between the two oldest
 	wantRevoked(18, false)
@@ -44,11 +44,11 @@ func TestLostRanges(t *testing.T) {
 		t.Error("a range after the state was not found")
 	}
 	all := before
-	all.AddLostRange(LostRange{Version{}, last, 1, 0})
+	all.AddLostRange(LostRange{Version{}, last, 1, 0, 0})
 	if len(all.LostRanges()) != 1 || all.Check(last) != nil {
 		t.Errorf("%d ranges, want one that covers all", len(all.LostRanges()))
 	}
-	b.AddLostRange(LostRange{last, Version{last.Restores, last.Index + 1}, token.Instant(1).Add(Retention), 0})
+	b.AddLostRange(LostRange{last, Version{last.Restores, last.Index + 1}, token.Instant(1).Add(Retention), 0, 0})
 	if len(b.LostRanges()) != 1 {
 		t.Errorf("%d ranges, want only the one that is not over", len(b.LostRanges()))
 	}

@@ -275,6 +275,8 @@ type LostRange struct {
 	// token needs no log entry, so one state can issue them for hours, and also while the next
 	// entries are being committed.
 	Since token.Instant `cbor:"4,keyasint,omitempty"`
+	// FromAt is the time of the state From. It is 0 before cluster version 11.
+	FromAt token.Instant `cbor:"5,keyasint,omitempty"`
 }
 
 // MaxLostRanges is small because each check of a batch token inspects all ranges.
@@ -290,6 +292,16 @@ func (t *Table) IsLost(p Version) bool {
 		}
 	}
 	return false
+}
+
+// LostRangeOf returns the range that has the version p, false if there is none.
+func (t *Table) LostRangeOf(p Version) (LostRange, bool) {
+	for _, g := range t.lostRanges {
+		if g.contains(p) {
+			return g, true
+		}
+	}
+	return LostRange{}, false
 }
 
 // LostAtStart reports whether the field Since of a lost range revokes a token with the version p
@@ -318,7 +330,7 @@ func (t *Table) AddLostRange(n LostRange) {
 	})
 	ranges = append(ranges, n)
 	if len(ranges) > MaxLostRanges {
-		ranges[1].From, ranges[1].Since = ranges[0].From, ranges[0].Since
+		ranges[1].From, ranges[1].FromAt, ranges[1].Since = ranges[0].From, ranges[0].FromAt, ranges[0].Since
 		ranges = ranges[1:]
 	}
 	t.lostRanges = ranges

@@ -76,10 +76,12 @@ type Object struct {
 	// the restored entries that must change for that. The state of another cluster keeps its own passwords.
 	KeepCurrent func(Passwords) []PasswordEntry
 	// Admits reports whether an entry is a credential by itself, such as a user with its password. In the restore of a
-	// snapshot, such an entry stays deleted, and its JSON fields in SecretFields keep their present values. Without
-	// SecretFields, the whole entry does.
+	// snapshot, such an entry stays deleted. It stays as it is now if one of the JSON fields in SecretFields has changed,
+	// because the present secret must not get the former rights. Without SecretFields, the whole entry is the secret.
 	Admits       func(entry []byte) bool
 	SecretFields []string
+	// CreatedField is a JSON field with the token.Instant at which such an entry was created, if it has one.
+	CreatedField string
 	// SecretID is set if the entries are credentials for logins that tokens obtain. Incidents list and delete them.
 	SecretID func(name string, entry []byte) SecretID
 }

@@ -1,6 +1,9 @@
 package clusterapi
 
 import (
+	"cmp"
+	"time"
+
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -19,8 +22,18 @@ func showEndedCredentials(rq *request.Context, c *fsm.RestoreReport, o fsm.Resto
 			if change.Effect == fsm.RestoreEnded {
 				ended += change.Count
 			}
+			if change.Kind == "credentials_of_mount" {
+				rq.Warn("ENDED CREDENTIALS MAY WORK AGAIN in the login methods that return, because their users, passwords and "+
+					"secret IDs are those of the snapshot. Repeat the later deletions and changes there: %s", change.Summary())
+			}
 		}
 		data["credentials_ended"] = ended
+		if c.DiscardedAfter != 0 {
+			rq.Warn("ENDED CREDENTIALS MAY WORK AGAIN, because an earlier restore has discarded the writes since %s. This cluster "+
+				"cannot know whether the tokens and secret IDs that were created since then, the users that were written since then, "+
+				"and the clients of sign-in were revoked or deleted after the snapshot. End them again after the restore.",
+				rq.Clock().Time(c.DiscardedAfter).Format(time.RFC3339))
+		}
 	case o.ReviveCredentials:
 		rq.Warn("%s, because the request has %s.", verdict, reviveCredentials)
 	case !rq.Node.SupportsVersion(fsm.EndedCredentialsVersion):
@@ -31,4 +44,16 @@ func showEndedCredentials(rq *request.Context, c *fsm.RestoreReport, o fsm.Resto
 			"End them again after the restore.", verdict)
 	}
 	return data
+}
+
+// warnOfCaller says that the caller's token is younger than all that the restored state shares with the present one.
+func warnOfCaller(rq *request.Context, c *fsm.RestoreReport, source string) {
+	if rq.Caller.Created <= cmp.Or(c.DiscardedAfter, c.At) {
+		return
+	}
+	remedy := "Continue with an older token, or log in."
+	if c.NoRootToken {
+		remedy = "NO ROOT TOKEN remains: log in, or make one with `grove operator generate-root`."
+	}
+	rq.Warn("YOUR TOKEN ENDS with the restore, because the %s does not have it. %s", source, remedy)
 }

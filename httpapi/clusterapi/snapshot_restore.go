@@ -125,6 +125,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 	warnOfAging(rq, c, source)
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
+	warnOfCaller(rq, c, source)
 	if c.Effects != nil && len(c.Effects.CutCalls) > 0 {
 		rq.Warn("%s", rq.Names().DescribeCutCalls(c.Effects.CutCalls))
 	}
@@ -181,6 +182,7 @@ func showPreview(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 	warnOfAging(rq, c, source)
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
+	warnOfCaller(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
 	data := restoreData(rq, c, rehearsal)
 	data["dry_run"] = true

@@ -45,8 +45,11 @@ func TestEnginesGoBackInNamespaces(t *testing.T) {
 			t.Run("deleted", func(t *testing.T) {
 				m.T, m.moment, m.Store.Log = t, moment, sinceMoment
 				m.install(present)
+				last := m.entries(m.Store.Leader)
 				m.deleteNamespace("shop/sys/namespaces/dev")
-				m.eachRestore(m.Store.Leader.Freeze(), m.Store.Log, m.checkDeletedNamespace)
+				m.eachRestore(m.Store.Leader.Freeze(), m.Store.Log, func(way string, _ *fsm.Machine) {
+					m.checkDeletedNamespace(way, last)
+				})
 			})
 			t.Run("undo", func(t *testing.T) {
 				m.T = t
@@ -132,13 +135,22 @@ func (m *engineMount) checkLaterMount(way string, present *fsm.Machine) {
 	m.checkAsClient()
 }
 
-// checkDeletedNamespace expects what a disabled mount gets: only a snapshot brings it back.
-func (m *engineMount) checkDeletedNamespace(way string, _ *fsm.Machine) {
+// checkDeletedNamespace expects what a disabled mount gets: only a snapshot brings it back. A retained mount gets
+// its kept entries from last, its content before the deletion.
+func (m *engineMount) checkDeletedNamespace(way string, last map[string][]byte) {
+	isRetained := false
+	for key, value := range last {
+		o := m.layout.Find(key)
+		isRetained = isRetained || (o.Protected && !storage.Field[bool](value, o.UnprotectedBy))
+	}
 	if exists := m.Store.Leader.Namespaces().Get(m.home) != nil; exists != (way == "snapshot") {
 		m.Errorf("%s: the namespace exists: %t, want the opposite", way, exists)
 	} else if exists {
 		got := m.entries(m.Store.Leader)
 		for key, want := range m.entries(m.thaw(m.moment)) {
+			if isRetained && m.layout.Find(key).Class == storage.Kept && last[key] != nil {
+				want = last[key]
+			}
 			if !reflect.DeepEqual(got[key], want) && m.layout.Find(key).KeepCurrent == nil { // passwords follow the present
 				m.Errorf("%s: %s is %q, want %q", way, key, got[key], want)
 			}

@@ -212,7 +212,7 @@ func (m *engineMount) checkEntries(then, now map[string][]byte, outcome entryOut
 // checkEndedCredentials expects what entryAfterSnapshot does, except that credentials stay ended. In a method with
 // credentials, the checks of its clients prove that the layout declares them all.
 func (m *engineMount) checkEndedCredentials(then, now map[string][]byte) {
-	want, got := m.withPasswords(then), m.entries(m.Store.Leader)
+	want := m.withPasswords(then)
 	for key, value := range now {
 		if class := m.layout.Find(key).Class; class == storage.Revocation || class == storage.UseMark {
 			want[key] = value
@@ -225,10 +225,13 @@ func (m *engineMount) checkEndedCredentials(then, now map[string][]byte) {
 			continue
 		}
 		hasCredentials = m.isMethod
+		differs := func(field string) bool {
+			return !reflect.DeepEqual(storage.Field[any](value, field), storage.Field[any](now[key], field))
+		}
 		if want[key] = now[key]; now[key] == nil {
 			delete(want, o.IndexOf(key, value))
-		} else if len(o.SecretFields) > 0 {
-			want[key] = got[key]
+		} else if len(o.SecretFields) > 0 && !slices.ContainsFunc(o.SecretFields, differs) {
+			want[key] = value
 		}
 	}
 	m.checkEntries(want, now, entryAfterSnapshot)

@@ -137,6 +137,10 @@ func TestARestoreRevivesCredentialsOnlyOnRequest(t *testing.T) {
 			_, bystanderWorks := l.newToken("")
 			_, batchBystanderWorks := l.newToken("-type=batch")
 			root.run("operator raft snapshot save " + file)
+			_, discardedWorks := l.newToken("")
+			_, discardedBatchWorks := l.newToken("-type=batch")
+			discardedLogin := l.newUser("userpass", "new")
+			root.run("operator raft snapshot save " + file + ".later")
 			for name, end := range ends {
 				token := s.root
 				if rest, ok := strings.CutPrefix(end, "as "); ok {
@@ -146,7 +150,8 @@ func TestARestoreRevivesCredentialsOnlyOnRequest(t *testing.T) {
 					t.Fatalf("%s: %+v", name, r)
 				}
 			}
-			l.run("write auth/userpass/users/amy token_policies=mistake")
+			l.run("write auth/userpass/users/amy token_policies=present")
+			l.run("write auth/userpass/users/eve token_policies=mistake")
 			wantWorking := func(want bool, stage string) {
 				for name, works := range checks {
 					if got := works(); got != want {
@@ -162,6 +167,9 @@ func TestARestoreRevivesCredentialsOnlyOnRequest(t *testing.T) {
 			if !strings.Contains(plan, "credentials_ended") || !strings.Contains(plan, "-revive-credentials") {
 				t.Errorf("the plan neither counts what stays ended nor names the flag:\n%s", plan)
 			}
+			if !strings.Contains(plan, "MAY WORK AGAIN") || !strings.Contains(plan, "auth/disabled/") {
+				t.Errorf("the plan does not warn of the login method that returns:\n%s", plan)
+			}
 			for _, stage := range []string{"after a restore", "after a second one"} {
 				if got := root.run("operator raft snapshot restore -field=tokens_returned " + file); got != "0" {
 					t.Errorf("%s: %s tokens have returned, want none", stage, got)
@@ -172,9 +180,18 @@ func TestARestoreRevivesCredentialsOnlyOnRequest(t *testing.T) {
 			l.run("write auth/disabled/login/amy password=pw")
 			l.run("write auth/approle/login role_id=second")
 			l.run("read auth/approle/role/deleted")
-			if got := l.run("read -field=token_policies auth/userpass/users/amy"); got != "[]" {
-				t.Errorf("the user has the policies %s, want those of the snapshot", got)
+			for user, want := range map[string]string{"amy": "[present]", "eve": "[]"} { // only amy has another password
+				if got := l.run("read -field=token_policies auth/userpass/users/" + user); got != want {
+					t.Errorf("%s has the policies %s, want %s", user, got, want)
+				}
 			}
+
+			root.run("operator raft snapshot restore " + file + ".later")
+			wantWorking(false, "after a restore that goes forward")
+			if !discardedWorks() || !discardedBatchWorks() {
+				t.Error("a token that only the later snapshot has is refused")
+			}
+			l.run(discardedLogin)
 
 			root.run("operator raft snapshot restore -revive-credentials " + file)
 			wantWorking(true, "after a restore that revives them")
@@ -186,9 +203,13 @@ func TestARestoreThatGoesForwardSaysThatItCannotKnow(t *testing.T) {
 	t.Parallel()
 	s, dir := startDevServer(t), t.TempDir()
 	l := credentialLab{t, s.addrs[0], s.root, ""}
+	l.run("auth enable approle")
+	login := l.newAppRole("twice", "secret_id_num_uses=2")
 	l.run("operator raft snapshot save " + dir + "/older")
 	_, works := l.newToken("")
+	l.run(login)
 	l.run("operator raft snapshot save " + dir + "/newer")
+	l.run(login)
 	l.run("operator raft snapshot restore " + dir + "/older")
 	for _, flag := range []string{"-dry-run ", ""} {
 		r := l.try(s.root, "operator raft snapshot restore "+flag+dir+"/newer")
@@ -199,4 +220,44 @@ func TestARestoreThatGoesForwardSaysThatItCannotKnow(t *testing.T) {
 	if !works() {
 		t.Error("the token of the newer snapshot is refused")
 	}
+	if l.accepts("", login)() {
+		t.Error("a used-up secret ID that is older than both snapshots logs in")
+	}
+}
+
+func TestARestoreGivesThePresentSecretNoFormerRights(t *testing.T) {
+	t.Parallel()
+	s, file := startDevServer(t), filepath.Join(t.TempDir(), "backup")
+	l := credentialLab{t, s.addrs[0], s.root, ""}
+	l.run("auth enable approle")
+	l.run("write auth/approle/role/open role_id=secret bind_secret_id=false token_bound_cidrs=127.0.0.0/8")
+	l.run("operator raft snapshot save " + file)
+	l.run("write auth/approle/role/open role_id=public bind_secret_id=true")
+	l.run("operator raft snapshot restore " + file)
+	for _, id := range []string{"secret", "public"} {
+		if l.accepts("", "write auth/approle/login role_id="+id)() {
+			t.Errorf("the role ID %q alone logs in", id)
+		}
+	}
+}
+
+func TestARestoreSaysThatTheTokenOfItsCallerEnds(t *testing.T) {
+	t.Parallel()
+	s, file := startDevServer(t), filepath.Join(t.TempDir(), "backup")
+	l := credentialLab{t, s.addrs[0], s.root, ""}
+	l.run("operator raft snapshot save " + file)
+	want := func(token, flag string, ends, namesGenerateRoot bool) {
+		t.Helper()
+		r := l.try(token, "operator raft snapshot restore "+flag+file)
+		said := strings.Join(strings.Fields(r.out+r.errOut), " ")
+		if r.code != 0 || strings.Contains(said, "YOUR TOKEN ENDS") != ends || strings.Contains(said, "generate-root") != namesGenerateRoot {
+			t.Errorf("got %+v, want a warning: %t, with generate-root: %t", r, ends, namesGenerateRoot)
+		}
+	}
+	second := l.run("token create -orphan -field=token")
+	want(s.root, "-dry-run ", false, false)
+	want(second, "-dry-run ", true, false)
+	l.run("token revoke -self")
+	want(second, "-dry-run ", true, true)
+	want(second, "", true, true)
 }

@@ -79,7 +79,7 @@ type restorePlan struct {
 // alarm matches the warnings that a plan repeats in full. It has rows of its own for the others.
 var alarm = lazyregexp.New(
 	`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|ENDED CREDENTIALS|LEASES END|` +
-		`KEYS IN CLEAR|THIS IS A COPY|REHEARSAL|THE END OF|the last write|the leader runs)`)
+		`KEYS IN CLEAR|YOUR TOKEN|THIS IS A COPY|REHEARSAL|THE END OF|the last write|the leader runs)`)
 
 // gapWarning matches the warnings of a dry run that has passed a gap.
 var gapWarning = lazyregexp.New(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)

@@ -80,7 +80,7 @@ func (s *session) eraseRetained(id string, yes bool) error {
 	if _, err := s.delete("erasing the retained mounts", undoPath+"/"+id, nil); err != nil {
 		return err
 	}
-	return s.printLine("Success! Erased the retained mounts of the request %s", id)
+	return s.printLine("Success! Erased the retained mounts of the request %s. Backups and the archive still have their keys.", id)
 }
 
 func (s *session) undoRequest(id string, f undoFlags) error {

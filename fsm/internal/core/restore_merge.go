@@ -13,7 +13,7 @@ import (
 type Way struct {
 	Preview    bool // only a preview: areas skip the work that does not affect access
 	Revive     bool // the credentials of a snapshot work again, even if the present state knows that they have ended
-	KeepsEnded bool // the present state descends from the snapshot, whose credentials stay ended; restore.Merge sets it
+	KeepsEnded bool // the present state shares a history with the snapshot, whose credentials stay ended; restore.Merge sets it
 	Promotion  bool // a standby takes over the state of its primary
 	Complete   bool // the state that the standby takes over has all log entries of the primary
 	Unfenced   bool // the promotion has not stopped the primary

@@ -48,11 +48,13 @@ func (*revokedPaths) Scoped()         {}
 
 // Merge invalidates the batch tokens that were issued between the snapshot and the restore.
 func (p *revokedPaths) Merge(mg *RestoreMerge) {
-	from := mg.SnapshotVersion
+	lost := revokedpath.LostRange{From: mg.SnapshotVersion, To: mg.Restored.StateVersion(), At: mg.Restored.Meta.At}
 	if !mg.SameCluster && !mg.SnapshotHasKeys {
-		from = revokedpath.Version{} // the present keys have sealed no token of the snapshot
+		lost.From = revokedpath.Version{} // the present keys have sealed no token of the snapshot
+	} else if mg.Restored.Meta.Supports(EndedCredentialsVersion) {
+		lost.FromAt = mg.Snapshot.At
 	}
-	p.AddLostRange(revokedpath.LostRange{From: from, To: mg.Restored.StateVersion(), At: mg.Restored.Meta.At})
+	p.AddLostRange(lost)
 	if mg.SameCluster {
 		p.keepJoins(mg)
 		mg.Restored.keepBatchLocks(mg.Present.RevokedPaths.filters)
@@ -96,7 +98,7 @@ func (p revokedPaths) Compare(c *RestoreComparison) {
 	}
 	for _, e := range present.All() {
 		if revokedUntil[e.Prefix].Before(e.Version) && !isJoin(e) {
-			c.Changes.Add(changeOfBatchPath, RestoreReturns, e.Prefix)
+			c.Changes.Add(ChangeOfBatchPath, RestoreReturns, e.Prefix)
 		}
 	}
 	kept := map[revokedpath.Version]bool{}
@@ -105,7 +107,7 @@ func (p revokedPaths) Compare(c *RestoreComparison) {
 	}
 	for _, r := range present.filters.rows() {
 		if !kept[r.Version] && !r.isLock() {
-			c.Changes.Add(ChangeOfBatchFilter, RestoreReturns, r.Filter)
+			c.Changes.Add(ChangeOfBatchFilter, RestoreReturns, r.nameInReport())
 		}
 	}
 }

@@ -25,6 +25,7 @@ func TestRestoreKeepsOffboardings(t *testing.T) {
 	orphan := orphanOf(b, login)
 	batch := &core.BatchToken{Path: "auth/token/create-orphan", Created: b.At, TTL: time.Hour, Issued: b.M.StateVersion(), Login: token.Login{Creators: amy.String()}}
 	before := b.Clone()
+	b.At++
 	b.MustApply(&entity.Offboard{Entity: amy})
 	later, _ := b.LogIn(mt, "amy")
 	after := b.Clone()

@@ -4,29 +4,31 @@ import (
 	"bytes"
 	"encoding/json"
 	"path"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A snapshot comes without the later log. But if the present state descends from it, a credential that only the
-// snapshot has must have ended since. A Rewind passes the gaps of an archive in that way, so the restore of a snapshot
-// is a Rewind with nothing but a gap.
+// A snapshot comes without the later log. But a credential that only the snapshot has must have ended, if it is older
+// than the core.Fork of the two histories. A Rewind passes the gaps of an archive in that way, so the restore of a
+// snapshot is a Rewind with nothing but a gap.
 
-// mergeKeepingEnds is Merge for a present state that descends from m. m has the present renewals.
-func mergeKeepingEnds(m, now *core.Machine, way core.Way) RestoreReport {
+// mergeKeepingEnds is Merge for a present state that shares a history with m. m has the present renewals.
+func mergeKeepingEnds(m, now *core.Machine, fork core.Fork, way core.Way) RestoreReport {
 	// Nothing is undone, so this Rewind only reads its history.
-	rw := &Rewind{History: now, Past: m, moment: m.Meta, restore: m.Restores.Last}
-	version := m.StateVersion()
+	rw := &Rewind{History: now, Past: m, moment: m.Meta, restore: m.Restores.Last, Fork: fork}
 	rw.followHistory()
+	rw.spareDiscardedTokens()
 	ended := rw.keepTokenStates()
-	m.KeepBatchRevocations(now, version, &ended)
-	m.EndTokensOfDeletedEntities(now, &ended)
-	m.KeepEndedClients(now, &ended)
-	keepEndedEntries(m, now, &ended)
+	m.KeepBatchRevocations(now, fork.Version, &ended)
+	m.EndTokensOfDeletedEntities(now, fork, &ended)
+	m.KeepEndedClients(now, fork, &ended)
+	keepEndedEntries(m, now, fork, &ended)
 	if OriginMismatch(m, now) == "" { // a copy may have dropped the leases of another cluster without ending them
 		rw.call(m.Hooks.DeathsApplied)
 	}
@@ -36,25 +38,44 @@ func mergeKeepingEnds(m, now *core.Machine, way core.Way) RestoreReport {
 	report := mergeAreas(m, now, way, append(keepPasswords(m, now, false), ended...))
 	rw.call(m.Hooks.MomentMerged)
 	report.Effects.Changes = append(report.Effects.Changes, rw.Changes...)
+	report.DiscardedAfter = fork.DiscardedAfter
 	return report
 }
 
+// spareDiscardedTokens marks the tokens that are younger than the fork, and that the history lacks for that reason.
+func (rw *Rewind) spareDiscardedTokens() {
+	if rw.Fork.DiscardedAfter == 0 {
+		return
+	}
+	rw.Revived = map[token.Hash]revival{}
+	for _, ref := range rw.pastTokens() {
+		rec := rw.Past.Tokens.Forest.Record(ref)
+		if !rw.Fork.Shares(rec.Created) && rw.History.Tokens.Forest.FindAccessor(rec.Accessor) == 0 {
+			rw.Revived[rec.Hash] = revivedToken
+		}
+	}
+}
+
 // keepEndedEntries ends the credentials in the storage of the mounts that both states have. The present state knows
-// nothing about the content of a mount that was disabled.
-func keepEndedEntries(m, now *core.Machine, changes *core.RestoreChanges) {
+// nothing about the content of a mount that was disabled, so the report names such a login method.
+func keepEndedEntries(m, now *core.Machine, fork core.Fork, changes *core.RestoreChanges) {
 	present := map[string]bool{}
 	for _, mt := range ordered.All(now.Mounts.Enabled) {
 		home := now.Namespaces.Table.Row(namespace.Of(mt.Path))
 		present[mt.UUID] = home == nil || !home.Deleted
 	}
 	for _, mt := range ordered.All(m.Mounts.Enabled) {
+		layout := core.LayoutOf(m.Mounts.Layouts, &mt)
 		if !present[mt.UUID] {
+			if hasCredentials(layout, m.Mounts.Storage(mt.UUID)) {
+				changes.Add(core.ChangeOfReturnedLogins, core.RestoreReturns, mt.Path)
+			}
 			continue
 		}
 		s := endedEntries{
-			mount: mt, restored: m.Mounts.Storage(mt.UUID), present: now.Mounts.Storage(mt.UUID), changes: changes,
+			mount: mt, restored: m.Mounts.Storage(mt.UUID), present: now.Mounts.Storage(mt.UUID), fork: fork, changes: changes,
 		}
-		for _, o := range core.LayoutOf(m.Mounts.Layouts, &mt).Objects {
+		for _, o := range layout.Objects {
 			switch {
 			case o.Class == storage.Revocation, o.Class == storage.UseMark:
 				s.keepMarks(o)
@@ -70,13 +91,14 @@ func keepEndedEntries(m, now *core.Machine, changes *core.RestoreChanges) {
 type endedEntries struct {
 	mount             mount.Mount
 	restored, present storage.Store
+	fork              core.Fork
 	changes           *core.RestoreChanges
 }
 
 // keepMarks copies the present records of revocations or uses.
 func (s *endedEntries) keepMarks(o storage.Object) {
 	s.present.Walk(o.Prefix, func(key string, e storage.Entry) bool {
-		if old := s.restored.Find(key); old.Version != 0 && bytes.Equal(old.Value, e.Value) {
+		if old := s.restored.Find(key); old.Version != 0 && (bytes.Equal(old.Value, e.Value) || !s.fork.Supersedes(e, old)) {
 			return true
 		}
 		s.restored = s.restored.Put(key, e)
@@ -87,7 +109,8 @@ func (s *endedEntries) keepMarks(o storage.Object) {
 	})
 }
 
-// keepEnds deletes the credentials that the present storage lacks, and gives the others their present secrets.
+// keepEnds deletes the credentials that the present storage lacks, and takes the present entry of those with another
+// secret.
 func (s *endedEntries) keepEnds(o storage.Object) {
 	var renewed []string
 	saved := s.restored
@@ -97,12 +120,14 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 		if isUnchanged || (o.Admits != nil && !o.Admits(old.Value)) {
 			return true
 		}
-		if e.Version == 0 {
+		precedesFork := o.CreatedField != "" && s.fork.Shares(storage.Field[token.Instant](old.Value, o.CreatedField))
+		switch isSuperseded := s.fork.Supersedes(e, old); {
+		case e.Version == 0 && (isSuperseded || precedesFork):
 			s.restored = s.restored.Delete(key)
-		} else if value, differs := withSecrets(old.Value, e.Value, o.SecretFields); differs {
-			s.restored = s.restored.Put(key, storage.Entry{Value: value, Version: e.Version})
+		case isSuperseded && hasOtherSecret(old.Value, e.Value, o.SecretFields):
+			s.restored = s.restored.Put(key, e)
 			renewed = append(renewed, key)
-		} else {
+		default:
 			return true
 		}
 		if index := o.IndexOf(key, old.Value); index != "" {
@@ -123,24 +148,23 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 	}
 }
 
-// withSecrets returns the entry old with some JSON fields of the entry present, and whether that changes it. Without
-// fields, the whole entry is the secret.
-func withSecrets(old, present []byte, fields []string) (_ []byte, differs bool) {
-	objects, ok := decodeAll[map[string]json.RawMessage](old, present)
-	if !ok || len(fields) == 0 || objects[0] == nil {
-		return present, true
-	}
-	merged, now := objects[0], objects[1]
-	for _, name := range fields {
-		differs = differs || !bytes.Equal(merged[name], now[name])
-		delete(merged, name)
-		if value, has := now[name]; has {
-			merged[name] = value
+// hasOtherSecret reports whether two different values of an entry differ in one of the JSON fields. Without fields,
+// the whole entry is the secret.
+func hasOtherSecret(old, present []byte, fields []string) bool {
+	return len(fields) == 0 || slices.ContainsFunc(fields, func(name string) bool {
+		return !bytes.Equal(storage.Field[json.RawMessage](old, name), storage.Field[json.RawMessage](present, name))
+	})
+}
+
+// hasCredentials reports whether an entry of a login method is a credential.
+func hasCredentials(l storage.Layout, s storage.Store) (found bool) {
+	for _, o := range l.Objects {
+		if o.Admits != nil && !found {
+			s.Walk(o.Prefix, func(_ string, e storage.Entry) bool {
+				found = o.Admits(e.Value)
+				return !found
+			})
 		}
 	}
-	if sameFields(merged, now) { // the report compares the bytes
-		return present, differs
-	}
-	value, _ := json.Marshal(merged) // all values are decoded JSON
-	return value, differs
+	return found
 }

@@ -35,7 +35,7 @@ func passToHeir(b *fsmtest.Fixture, snapshot *core.Machine) {
 	b.Index = b.M.Index()
 }
 
-func TestOnlyAStateThatDescendsFromTheSnapshotKnowsWhatHasEnded(t *testing.T) {
+func TestOnlyAStateThatSharesAHistoryWithTheSnapshotKnowsWhatHasEnded(t *testing.T) {
 	// Each case gets the fixture just after the snapshot. older is an earlier one.
 	for name, c := range map[string]struct {
 		prepare func(b *fsmtest.Fixture, older *core.Machine)
@@ -43,7 +43,7 @@ func TestOnlyAStateThatDescendsFromTheSnapshotKnowsWhatHasEnded(t *testing.T) {
 	}{
 		"the same cluster":                {func(*fsmtest.Fixture, *core.Machine) {}, true},
 		"after a restore of the same one": {func(b *fsmtest.Fixture, _ *core.Machine) { b.Restore(b.Clone(), 0) }, true},
-		"after a restore of an older one": {func(b *fsmtest.Fixture, older *core.Machine) { b.Restore(older, 0) }, false},
+		"after a restore of an older one": {func(b *fsmtest.Fixture, older *core.Machine) { b.Restore(older, 0) }, true},
 		"an older disk":                   {func(b *fsmtest.Fixture, older *core.Machine) { b.M, b.Index = older, older.Index() }, false},
 		"a cluster that has taken it over": {func(b *fsmtest.Fixture, _ *core.Machine) {
 			passToHeir(b, b.M)
@@ -57,6 +57,7 @@ func TestOnlyAStateThatDescendsFromTheSnapshotKnowsWhatHasEnded(t *testing.T) {
 			b.MustApply(&core.AddKey{Key: keyring.Key{Term: 1, Seal: keyring.SealID{1}, Sealed: []byte("k")}})
 			leaked := b.CreateToken(b.Root, nil)
 			older := b.Clone()
+			b.At++
 			b.MustApply(&core.Tick{})
 			newer := b.CreateToken(b.Root, nil)
 			backup := b.Clone()
@@ -69,6 +70,29 @@ func TestOnlyAStateThatDescendsFromTheSnapshotKnowsWhatHasEnded(t *testing.T) {
 			b.WantAlive(true, newer)
 		})
 	}
+}
+
+func TestForkIsTheLastStateOfBothHistories(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	step := func() (token.Hash, *core.Machine) {
+		b.At++
+		return b.CreateToken(b.Root, nil), b.Clone()
+	}
+	shared, first := step()
+	forkAt := b.At
+	ofSecond, second := step()
+	b.Restore(first, 0)
+	ofThird, third := step()
+	b.Restore(second, 0)
+	b.WantAlive(true, shared, ofSecond)
+	revokeToken(b, shared)
+	_, latest := step()
+	b.Restore(latest, 0) // the fork is now older than the last restore
+	if report := b.Restore(third, 0); report.DiscardedAfter != forkAt || report.Returned != 1 {
+		t.Errorf("got the fork at %v and %d returned tokens, want %v and 1", report.DiscardedAfter, report.Returned, forkAt)
+	}
+	b.WantAlive(false, shared, ofSecond)
+	b.WantAlive(true, ofThird)
 }
 
 func TestSnapshotKeepsDeletedAndReplacedClientsEnded(t *testing.T) {

@@ -14,9 +14,10 @@ func Merge(m, now *core.Machine, way core.Way) RestoreReport {
 		return mergeAreas(m, now, way, nil)
 	}
 	keepRenewals(m, now, m.Meta.At)
-	way.KeepsEnded = !way.Revive && now.Meta.Supports(core.EndedCredentialsVersion) && now.DescendsFrom(m)
+	fork, isRelated := now.ForkWith(m)
+	way.KeepsEnded = !way.Revive && now.Meta.Supports(core.EndedCredentialsVersion) && isRelated
 	if way.KeepsEnded {
-		return mergeKeepingEnds(m, now, way)
+		return mergeKeepingEnds(m, now, fork, way)
 	}
 	return mergeAreas(m, now, way, keepPasswords(m, now, false))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -39,6 +40,10 @@ type RestoreReport struct {
 	Aged time.Duration `json:"aged,omitempty"`
 	// KeepsEnded reports that the restore of a snapshot leaves ended what has ended since; see core.RestoreEnded.
 	KeepsEnded bool `json:"keeps_ended,omitempty"`
+	// DiscardedAfter is that of the core.Fork. The restore cannot know whether younger credentials have ended.
+	DiscardedAfter token.Instant `json:"discarded_after,omitempty"`
+	// NoRootToken reports that no live token of the result has the policy root.
+	NoRootToken bool `json:"no_root_token,omitempty"`
 	// Copy is core.LastRestore.Copy of the result.
 	Copy bool `json:"copy,omitempty"`
 	// Effects is nil if the leader runs a release that does not report them.
@@ -107,9 +112,10 @@ func DescribeRestore(m *core.Machine, report *RestoreReport, present *core.Froze
 	describeTokens(&m.Tokens, report, present.Forest().LiveView(now), revived, now, limit)
 	c.CompareAreas()
 	m.CompareKeys(&c)
-	if report.KeepsEnded { // the state then lacks only the filters of holders that are gone, with their batch tokens
+	if report.KeepsEnded { // the state then lacks only revocations that wider ones cover, or whose holders are gone
 		c.Changes = slices.DeleteFunc(c.Changes, func(change core.RestoreChange) bool {
-			return change.Kind == core.ChangeOfBatchFilter && change.Effect == core.RestoreReturns
+			isOfBatchTokens := change.Kind == core.ChangeOfBatchFilter || change.Kind == core.ChangeOfBatchPath
+			return isOfBatchTokens && change.Effect == core.RestoreReturns
 		})
 	}
 	showReport(report, c.Changes, m.Namespaces.Table.WithFormer(present.Namespaces()).Show)
@@ -165,7 +171,9 @@ func describeTokens(
 	}
 	returns := func(ref forest.Ref) bool { return ref != 0 && (int(ref) >= len(stays) || !stays[ref]) }
 	var topmost, descendants []forest.Ref
+	report.NoRootToken = true
 	ts.Forest.WalkAlive(now, func(ref forest.Ref) bool {
+		report.NoRootToken = report.NoRootToken && !ts.Forest.Token(ref).HasPolicy(policy.Root)
 		if report.Tokens++; returns(ref) {
 			report.Returned++
 			list := &topmost

@@ -30,6 +30,8 @@ type Rewind struct {
 	moment  core.Metadata // of the copy when it was made
 	restore core.LastRestore
 	err     error // of making the copy, or of RewindConfig.Reserve
+	// Fork tells which objects of a snapshot the history has had. It is zero in the restore to a moment.
+	Fork core.Fork
 
 	entry    uint64          // index of the last observed command
 	position int             // of that command in its entry, from 1
@@ -306,9 +308,11 @@ func (rw *Rewind) Merge() (m *core.Machine, report RestoreReport, present *core.
 	moment := m.StateVersion()
 	passwords := keepPasswords(m, rw.History, rw.hasAllEdits())
 	if report = mergeAreas(m, rw.History, core.Way{}, passwords); !rw.Config.AtEnd {
-		m.RevokedPaths.AddLostRange(revokedpath.LostRange{
-			From: moment, Since: max(rw.Config.Time, rw.moment.At), To: m.StateVersion(), At: m.Meta.At,
-		})
+		lost := revokedpath.LostRange{From: moment, Since: max(rw.Config.Time, rw.moment.At), To: m.StateVersion(), At: m.Meta.At}
+		if m.Meta.Supports(core.EndedCredentialsVersion) {
+			lost.FromAt = rw.moment.At
+		}
+		m.RevokedPaths.AddLostRange(lost)
 	}
 	rw.call(m.Hooks.MomentMerged)
 	for m.Namespaces.ReclaimPending() { // or else the report lists the content of deleted namespaces as returning

@@ -20,7 +20,7 @@ routes:
     summary: Replaces the state of the whole cluster by a snapshot of this cluster.
     description: |
       Data and configuration go back, and newer tokens are gone. Credentials that have ended since
-      [stay ended](../backups.md#credentials-stay-ended), if the cluster's state descends from the snapshot.
+      [stay ended](../backups.md#credentials-stay-ended), as far as the cluster knows them.
       The restore takes effect on all nodes at once, without a restart. The cluster keeps its
       locks, signing keys, lockouts, nodes, join tokens, autopilot settings, audit devices and
       snapshot schedules.
@@ -33,7 +33,7 @@ routes:
         another cluster makes this one a [copy](../backups.md#a-copy-of-another-cluster).
     data:
       +: restore_report
-      credentials_ended: (integer; optional) The sum of the `changes` with the effect `ended`. It is missing if ended
+      credentials_ended: (integer; optional) The sum of the `changes` with the effect `ended`. It is missing if all ended
         credentials work again, and a warning then gives the reason.
     errors:
       400: The file is damaged or comes from another cluster. Nothing was changed.
@@ -227,7 +227,8 @@ objects:
         `batch_tokens_of_path` names revoked paths, and offboarded entities as `:owner/ID`, in place of their
         batch tokens. The kind `batch_tokens_of_filter` does the same for revocations by filter. The kinds
         `token`, `token_uses` and `token_key` name the accessors of tokens that have ended, have lost uses or
-        lifetime, or have a new key.
+        lifetime, or have a new key. The kind `credentials_of_mount` names the login methods that return with the
+        users and secret IDs of the snapshot.
       rehearsal: (boolean; optional) It is true if the restore begins a [rehearsal](../backups.md#rehearsing-a-restore).
       copy: (boolean; optional) It is true if the cluster is a [copy](../backups.md#a-copy-of-another-cluster) afterwards.
       dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.

@@ -67,6 +67,9 @@ func keepLeaseEnds(rw *restore.Part) {
 	past.Table.Walk("", "", func(l *lease.Lease) bool { rows = append(rows, l); return true })
 	for _, l := range rows {
 		there, stored := history.Table.Row(l.ID)
+		if !stored && !rw.Fork.Shares(l.Issued) {
+			continue
+		}
 		if stored && history.alive(there, now) {
 			if l.State == lease.Active && there.Expires < l.Expires {
 				past.Table.Renew(l, there.Renewed, there.Expires)
