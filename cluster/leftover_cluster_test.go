@@ -1,10 +1,12 @@
 package cluster_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -35,6 +37,12 @@ func TestOnlyAnUnusedClusterStopsBesideAnother(t *testing.T) {
 		"nothing":         nil,
 		"a policy":        func(t *testing.T, _ *harness.Cluster, n *harness.Node) { useCluster(t, n.Node) },
 		"a revoked token": func(_ *testing.T, c *harness.Cluster, n *harness.Node) { revoke(c, n, create(c, n, 0)) },
+		"a changed default policy": func(t *testing.T, _ *harness.Cluster, n *harness.Node) {
+			put := &fsm.PutPolicy{Policy: policy.Policy{Name: policy.Default}}
+			if r, err := n.Propose(ctx, put); errors.Join(err, r.Err()) != nil {
+				t.Fatal(err, r.Err())
+			}
+		},
 		"an archive": func(t *testing.T, _ *harness.Cluster, n *harness.Node) {
 			enableArchive(t, n, fsm.ArchiveLocation{PathPrefix: t.TempDir()})
 		},
@@ -75,4 +83,18 @@ func TestNewClusterThatNamesItsOwnMembersServesBesideALeftover(t *testing.T) {
 	n := restartNaming(t, c.Followers()[0], leftover.API(), c.Leader().API())
 	harness.Await(t, "the node finds the other cluster", func() bool { return n.CheckJoinAddresses() == 1 })
 	awaitLeftover(t, n, false)
+}
+
+func TestClusterThatAwaitsItsNodesServesBesideALeftover(t *testing.T) {
+	t.Parallel()
+	other, missing := start(t, 1).Nodes[0], newSwitchableAPI(t)
+	n := restartNaming(t, start(t, 1).Nodes[0], other.API(), missing.URL)
+	harness.Await(t, "the node finds the other cluster", func() bool { return n.CheckJoinAddresses() == 1 })
+	awaitLeftover(t, n, false)
+
+	missing.node.Store(openNode(t, cluster.Config{NodeID: "empty"}))
+	awaitLeftover(t, n, false)
+
+	useCluster(t, other.Node)
+	awaitLeftover(t, n, true)
 }

@@ -187,6 +187,9 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 	} else if rq.Node.IsCopy() {
 		body["copy"] = true
 	}
+	if len(st.Servers) == 1 && isUnused(rq.Cluster()) {
+		body["unused"] = true
+	}
 	if st.InitClaim != "" {
 		body["init_claim"] = st.InitClaim
 	}
@@ -194,6 +197,11 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		body["initialize_candidate"], body["initialize_vote"] = c.Ballot()
 	}
 	return &wire.Response{PlainBody: body}, nil
+}
+
+func isUnused(n request.Cluster) (unused bool) {
+	n.View(func(v fsm.ClusterView) { unused = v.IsUnused() })
+	return unused
 }
 
 // serverIDs returns the sorted IDs of the voters and of the other members.

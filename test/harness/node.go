@@ -50,11 +50,12 @@ func JoinInfoHandler(nd *cluster.Node) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		st := nd.Status()
 		var id fsm.ClusterIdentity
-		nd.View(func(m *fsm.Machine) { id = m.ClusterIdentity() })
+		var unused bool
+		nd.View(func(m *fsm.Machine) { id, unused = m.ClusterIdentity(), m.View().IsUnused() })
 		json.NewEncoder(w).Encode(map[string]any{
 			"initialized": st.Initialized, "cluster_id": id.ClusterID, "leader_cluster_address": st.Leader.ClusterAddr,
 			"init_claim": st.InitClaim, "unhealthy_cause": st.Fault.Cause,
-			"node_id": st.NodeID, "cluster_address": st.ClusterAddr,
+			"node_id": st.NodeID, "cluster_address": st.ClusterAddr, "unused": unused && len(st.Servers) == 1,
 		})
 	})
 }

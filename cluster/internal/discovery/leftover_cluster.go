@@ -9,7 +9,6 @@ import (
 
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/setting"
 )
 
 // A leftover is an unused cluster whose retry_join addresses lead to another cluster, and to no other
@@ -19,12 +18,16 @@ import (
 //
 // The other cluster needs no proof, no leader and no greater age. A leftover may be older and have
 // another key, and it has no client that a wrong answer could lock out.
+//
+// The first node of a new cluster is unused too. It differs by addresses at which its other nodes are still
+// missing, so it does not stop for an unused cluster of one node, which is the likelier leftover.
 
 // trackDestinations updates the other clusters at which retry_join points, with the answers of a round.
 // An address that is silent keeps its cluster, so an outage there does not make a leftover healthy.
 func (w *ForeignWatch) trackDestinations(answers map[string]Location) {
 	known, next := w.knownDestinations(), map[string]string{}
 	own := w.cfg.Identity.ClusterID()
+	var awaitsNodes, namesRealCluster bool
 	for api, p := range answers {
 		isEmptyNode := p.NodeID != "" && !p.Initialized
 		switch {
@@ -33,9 +36,16 @@ func (w *ForeignWatch) trackDestinations(answers map[string]Location) {
 			return
 		case p.ClusterID != "" && p.ClusterID != own:
 			next[api] = p.ClusterID
+			namesRealCluster = namesRealCluster || !p.Unused
 		case known[api] != "" && !isEmptyNode:
 			next[api] = known[api]
+			namesRealCluster = true
+		case p.ClusterID == "":
+			awaitsNodes = true
 		}
+	}
+	if awaitsNodes && !namesRealCluster {
+		clear(next)
 	}
 	w.destinations.Store(&next)
 }
@@ -64,25 +74,11 @@ func (w *ForeignWatch) seemsLeftover() (seems bool) {
 	if len(w.knownDestinations()) == 0 || w.used.Load() {
 		return false
 	}
-	w.cfg.Replica.View(func(m *fsm.Machine) { seems = isUnused(m) })
+	w.cfg.Replica.View(func(m *fsm.Machine) { seems = m.View().IsUnused() })
 	if !seems {
 		w.used.Store(true)
 	}
 	return seems
-}
-
-// isUnused reports whether a cluster has no more than init gives it: one root token, the mount of the
-// tokens, and the policy default. Tokens that have ended count as a use. Audit devices do not,
-// because a configuration file can declare them.
-func isUnused(m *fsm.Machine) bool {
-	v := m.View()
-	metrics := v.Metrics()
-	cubbyholes, _ := m.CubbyholeStore().Usage()
-	hasTokens := metrics.Created > 1 || cubbyholes > 0 || len(v.Settings().Names(setting.SigningKeyPrefix)) > 0
-	hasRules := len(v.Rules().PolicyNames()) > 1 || len(v.Rules().RoleNames()) > 0 || metrics.Entities+metrics.Groups > 0
-	hasMounts := len(v.MountTable().All()) > 1 || v.Namespaces().Len() > 0
-	hasHistory := metrics.Restores > 0 || v.Maintenance().Archive().Enabled()
-	return !hasTokens && !hasRules && !hasMounts && !hasHistory
 }
 
 // leftoverFault returns a problem if this node's cluster is a leftover.

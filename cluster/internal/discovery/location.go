@@ -16,7 +16,8 @@ type Location struct {
 	Address     string          `json:"cluster_address"` // of the node that answers; earlier releases omit it
 	Cause       fsm.HealthCause `json:"unhealthy_cause"`
 	InitClaim   string          `json:"init_claim"`
-	Seal        string          `json:"seal"` // the type that protects the node that answers, or ""
+	Seal        string          `json:"seal"`   // the type that protects the node that answers, or ""
+	Unused      bool            `json:"unused"` // the cluster has one member, and no more than init gives it
 	sealed      bool            // the node has data, but serves only its seal status
 	unreadable  error           // set if something answers, but not with the status of a node
 	untrusted   bool            // unreadable is set because one side has refused the other's certificate

@@ -165,6 +165,8 @@ routes:
       unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from
         serving. A healthy node does not have it.
       unhealthy_reason: (string; optional) An explanation of that cause.
+      unused: (boolean; optional) True if the cluster has one member, and is still
+        [new and empty](../troubleshooting.md#there-are-two-clusters).
       init_claim: (string; optional) A random text while `sys/init` runs on this node. Of several nodes
         that name each other in `retry_join`, only one creates the cluster.
       initialize_candidate: (string; optional) The name of this node in the election of the one that
