@@ -206,12 +206,14 @@ type Restore struct {
 	// Copy is true if another cluster may still use the restored resources. The engine then changes them only
 	// when a request asks for that; see ErrCopy.
 	Copy bool
+	// Inherited is the time of the restore that has made the cluster a Copy. At may be later.
+	Inherited token.Instant
 }
 
 // RestoreOf describes the last restore of a state.
 func RestoreOf(v fsm.ScopeView) Restore {
 	at, foreign := v.Restored()
-	return Restore{At: at, Foreign: foreign, Rehearsal: v.InRehearsal(), Copy: v.IsCopy()}
+	return Restore{At: at, Foreign: foreign, Rehearsal: v.InRehearsal(), Copy: v.IsCopy(), Inherited: v.Inherited()}
 }
 
 // Client describes the sender of a request.

@@ -49,7 +49,7 @@ func (s *staticRole) nextRotation(r engine.Restore) token.Instant {
 }
 
 // isInherited reports whether another cluster may still rotate the password, and hand it out.
-func (s *staticRole) isInherited(r engine.Restore) bool { return r.Copy && s.Created <= r.At }
+func (s *staticRole) isInherited(r engine.Restore) bool { return r.Copy && s.Created <= r.Inherited }
 
 // waitsForTakeover reports whether no rotation may start by itself. One that a request has begun since the
 // restore goes on, because the database may already have its password.

@@ -28,12 +28,16 @@ func (l *Lease) holdIfInherited(at token.Instant) {
 func (l *Lease) inheritedKey() string { return string(l.Owner[:]) + uintKey(l.Seq) }
 
 // Inherit marks the rows that were issued until at as Inherited, but for those of certificates, which have no resource.
-func (t *Table) Inherit(at token.Instant) {
+// A revocation from before at is not held, because the other cluster has ended that lease itself.
+func (t *Table) Inherit(at token.Instant, holderOf func(*Lease) Holder) {
 	t.Walk("", "", func(l *Lease) bool {
 		if l.Certificate != nil || l.Issued > at {
 			return true
 		}
-		if l = t.setInherited(l, true); l.State == Revoking && !l.Revocation.Parked {
+		if !l.Inherited {
+			l = t.setInherited(l, true, holderOf(l))
+		}
+		if l.State == Revoking && !l.Revocation.Parked && l.Revocation.Since >= at {
 			after := *l
 			after.holdIfInherited(at)
 			t.requeue(l, &after)
@@ -47,16 +51,17 @@ func (t *Table) Release(l *Lease, at token.Instant) *Lease {
 	if !l.Inherited {
 		return l
 	}
-	if l = t.setInherited(l, false); l.State == Revoking {
+	if l = t.setInherited(l, false, Holder{}); l.State == Revoking {
 		t.RetryNow(l, at, false)
 		l, _ = t.Row(l.ID)
 	}
 	return l
 }
 
-func (t *Table) setInherited(l *Lease, inherited bool) *Lease {
+func (t *Table) setInherited(l *Lease, inherited bool, holder Holder) *Lease {
 	after := *l
-	after.Inherited = inherited
+	after.Inherited, after.Holder = inherited, holder
+	t.usage.addBytes(l, after.bytes()-l.bytes())
 	putEntry(&t.rows, l.ID, &after)
 	if inherited {
 		putEntry(&t.inherited, l.inheritedKey(), l.ID)

@@ -68,6 +68,15 @@ type Lease struct {
 	Revision uint64 `cbor:"19,keyasint,omitempty"`
 	// Inherited marks a lease that another cluster may still renew, since cluster version 11; see IsHeld.
 	Inherited bool `cbor:"20,keyasint,omitempty"`
+	// Holder is set only while the row is Inherited.
+	Holder Holder `cbor:"21,keyasint,omitzero"`
+}
+
+// Holder describes the token of an inherited lease. The resource may outlast that token, and an offboarding or
+// an incident must still find it. The CBOR keys are on disk: never reuse one.
+type Holder struct {
+	Trail    token.Origin `cbor:"1,keyasint,omitempty"`
+	Entities string       `cbor:"2,keyasint,omitempty"` // see token.Login.Entities; separated by spaces
 }
 
 // Lifetime holds the times of a lease. Its CBOR keys continue those of Lease.
@@ -96,7 +105,8 @@ func (l *Lease) Path() string { return l.ID[:max(0, strings.LastIndexByte(l.ID, 
 
 // bytes returns the approximate memory of the row.
 func (l *Lease) bytes() int {
-	return len(l.ID) + len(l.Mount) + len(l.Resource) + len(l.Data) + len(l.Revocation.Error) + overhead
+	return len(l.ID) + len(l.Mount) + len(l.Resource) + len(l.Data) + len(l.Revocation.Error) +
+		len(l.Holder.Trail) + len(l.Holder.Entities) + overhead
 }
 
 // ownedKey returns the row's key in the index by owner.

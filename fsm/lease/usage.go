@@ -94,6 +94,11 @@ type RevocationCounts struct {
 	Held     int // those of Parked that have not failed; see Lease.IsHeld
 }
 
+// ByState returns the counts by the states that the API shows, in which a held revocation is not parked.
+func (t RevocationCounts) ByState() map[string]int {
+	return map[string]int{"pending": t.Pending, "retrying": t.Retrying, "parked": t.Parked - t.Held, "held": t.Held}
+}
+
 // count adds n to the counter that applies to l.
 func (t *RevocationCounts) count(l *Lease, n int) {
 	switch {

@@ -33,8 +33,11 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 			"`grove operator standby demote` makes it a standby without losing a write")
 	}
 	if rq.Node.IsPrimary() && hasLeases(rq) {
-		return nil, apierror.BadRequest("this cluster has leases, and a standby would never revoke them: " +
-			"revoke them first, and wait until `sys/grove/revocations` is empty")
+		remedy := "revoke them first, and wait until `sys/grove/revocations` is empty"
+		if rq.Node.IsCopy() {
+			remedy = "use empty nodes. This cluster is a copy, so revoking them locks out the users of the original"
+		}
+		return nil, apierror.BadRequest("this cluster has leases, and a standby would never revoke them: %s", remedy)
 	}
 	c, access, err := readLocation(rq)
 	if err := cmp.Or(err, confirmUnused(rq)); err != nil {

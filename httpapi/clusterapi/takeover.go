@@ -42,6 +42,7 @@ func leavesCopy(rq *request.Context, c *fsm.RestoreReport) bool {
 }
 
 const copyWarning = "THIS IS A COPY of another cluster, so it rotates no restored password, runs no secrets plugin, " +
-	"and ends restored leases in other systems only at their maximum TTL. To replace that cluster, " + engine.TakeoverAdvice
+	"and ends restored leases in other systems only at their maximum TTL, and those of plugins never. " +
+	"To replace that cluster, " + engine.TakeoverAdvice
 
 func warnOfCopy(rq *request.Context) { rq.Warn("%s", copyWarning) }

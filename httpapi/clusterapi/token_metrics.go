@@ -155,7 +155,5 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 }
 
 func revocationsByState(f *fsm.Metrics) map[string]int {
-	return map[string]int{
-		"pending": f.Revocations.Pending, "retrying": f.Revocations.Retrying, "parked": f.Revocations.Parked,
-	}
+	return f.Revocations.ByState()
 }

@@ -218,8 +218,9 @@ var definitions = [numberOfIDs]Definition{
 	},
 	Revocations: {
 		Name: "grove_revocations", Type: Gauge, Labels: []string{"state"},
-		Help:    "Ended leases whose external resources are not revoked yet.",
-		Details: "The state is `pending`, `retrying` or `parked`. A parked revocation needs an operator.",
+		Help: "Ended leases whose external resources are not revoked yet.",
+		Details: "The state is `pending`, `retrying`, `parked` or `held`. A parked revocation needs an operator. " +
+			"A restored copy holds those of its original.",
 	},
 	TokenBudgets: {
 		Name: "grove_token_budgets", Type: Gauge,

@@ -282,7 +282,7 @@ func TestRevocationsAreShownRetriedAndForced(t *testing.T) {
 	s.Get(rootID, "sys/leases?type=irrevocable&limit=none").Want(200).Is("data.lease_count", 1)
 	s.Get(rootID, "sys/leases?type=irrevocable&limit=0").Refused(400, "limit must be 'none' or a positive integer")
 	s.Get(rootID, "sys/grove/revocations?state=parked").Want(200).Is("data.parked", 1).Is("data.pending", 1)
-	s.Get(rootID, "sys/grove/revocations?state=odd").Refused(400, "pending, retrying and parked are allowed")
+	s.Get(rootID, "sys/grove/revocations?state=odd").Refused(400, "pending, retrying, parked and held are allowed")
 	page := s.Get(rootID, "sys/grove/revocations?limit=1").Want(200)
 	if rest := s.Get(rootID, "sys/grove/revocations?after="+page.Text("data.next_after")).Want(200); len(rest.At("data.revocations").([]any)) != 1 {
 		t.Errorf("the second page is %s", rest.Raw)

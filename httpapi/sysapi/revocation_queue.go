@@ -1,6 +1,8 @@
 package sysapi
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
@@ -72,7 +74,7 @@ func countRevocations(rq *request.Context) map[string]int {
 		t, incomplete = v.Leases().RevocationCounts(), v.Leases().MayHaveUnqueued(rq.State.Now)
 	})
 	if !incomplete && rq.InRoot() { // t counts those of all namespaces
-		return map[string]int{"pending": t.Pending, "retrying": t.Retrying, "parked": t.Parked}
+		return t.ByState()
 	}
 	counts := map[string]int{}
 	scanLeases(rq, queueScope(rq), "", "", func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
@@ -88,8 +90,8 @@ func countRevocations(rq *request.Context) map[string]int {
 func listRevocations(rq *request.Context) (*wire.Response, error) {
 	limit, _ := paging.Limit{Default: 1000, Min: 1, Max: fsm.MaxRevocations}.Read(rq.Fields)
 	state := rq.Fields.Text("state")
-	if state != "" && state != "pending" && state != "retrying" && state != "parked" {
-		return nil, apierror.BadRequest("state %q is unknown: pending, retrying and parked are allowed", state)
+	if !slices.Contains([]string{"", "pending", "retrying", "parked", "held"}, state) {
+		return nil, apierror.BadRequest("state %q is unknown: pending, retrying, parked and held are allowed", state)
 	}
 	counts := countRevocations(rq)
 	rows := findRevocations(rq, queueScope(rq), state, queueName(rq, rq.Fields.Text("after")), limit)
@@ -98,7 +100,8 @@ func listRevocations(rq *request.Context) (*wire.Response, error) {
 		shown = append(shown, showRevocation(rq, &rows[i]))
 	}
 	data := map[string]any{
-		"pending": counts["pending"], "retrying": counts["retrying"], "parked": counts["parked"], "revocations": shown,
+		"pending": counts["pending"], "retrying": counts["retrying"], "parked": counts["parked"], "held": counts["held"],
+		"revocations": shown,
 	}
 	if len(rows) == limit {
 		data["next_after"] = namespace.NameOf(rows[limit-1].ID)
@@ -116,6 +119,8 @@ func readRevocation(rq *request.Context) (*wire.Response, error) {
 
 func revocationState(l *lease.Lease) string {
 	switch {
+	case l.IsHeld():
+		return "held"
 	case l.Revocation.Parked:
 		return "parked"
 	case l.Revocation.Attempts > 0:
@@ -146,8 +151,15 @@ func showRevocation(rq *request.Context, r *fsm.LeaseRevocation) map[string]any 
 	return data
 }
 
-// retryRevocation schedules an immediate attempt, even for a parked revocation.
-func retryRevocation(rq *request.Context) (*wire.Response, error) { return proposeRetry(rq, false) }
+// retryRevocation schedules an immediate attempt, even for a parked revocation. A held one has not failed, so a
+// script that retries the whole queue must not remove its resource.
+func retryRevocation(rq *request.Context) (*wire.Response, error) {
+	if r, ok := findRevocation(queueScope(rq), queueName(rq, rq.Fields.Text("revocation"))); ok && r.IsHeld() {
+		return nil, apierror.BadRequest("this revocation has not failed, but is held, because the original of this copy " +
+			"may still use the lease: to remove its resource there too, revoke the lease")
+	}
+	return proposeRetry(rq, false)
+}
 
 // forceRevocation schedules a last attempt and drops the revocation if that fails.
 func forceRevocation(rq *request.Context) (*wire.Response, error) { return proposeRetry(rq, true) }

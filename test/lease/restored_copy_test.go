@@ -56,8 +56,38 @@ func TestCopyActsOnRequest(t *testing.T) {
 		t.Error("the requested rotation has not replaced the password")
 	}
 	w.do(rootID, "POST", "db/static-roles/own", map[string]any{"db_name": "main", "username": "another", "rotation_period": "5s"})
+	w.restoreFrom(w, fsm.RestoreOptions{})
 	first := w.do(rootID, "GET", "db/static-creds/own", nil)
 	harness.Await(t, "the rotation of the copy's own role", func() bool { return !logsIn(first) })
+}
+
+func TestCopyForgetsLeasesWithoutCallingTheirWebhooks(t *testing.T) {
+	t.Parallel()
+	production := newTestCluster(t, 1)
+	holder := production.createToken(rootID)
+	id := production.register(holder, "", "inherited")
+	for name, forget := range map[string]func(*testCluster){
+		"a live lease": func(w *testCluster) { w.do(rootID, "POST", "sys/leases/revoke-force/hook", nil) },
+		"a held revocation": func(w *testCluster) {
+			w.do(rootID, "DELETE", "sys/mounts/hook", nil)
+			if q := w.do(rootID, "GET", "sys/grove/revocations", nil).Data; q["held"] != 1.0 || q["parked"] != 0.0 {
+				t.Errorf("got the queue %v, want one held revocation and no parked one", q)
+			}
+			w.wantError(400, "is held", rootID, "POST", "sys/grove/revocations/"+id+"/retry", nil)
+			w.do(rootID, "POST", "sys/grove/revocations/"+id+"/force", nil)
+		},
+	} {
+		w := newTestCluster(t, 1)
+		w.restoreFrom(production, fsm.RestoreOptions{})
+		forget(w)
+		harness.Await(t, "the copy forgets "+name, func() (gone bool) {
+			w.Leader().View(func(m *fsm.Machine) { gone = m.Leases().Empty() })
+			return gone
+		})
+		if got := production.delivered(); len(got) > 0 {
+			t.Errorf("%s: got the calls %q, want none", name, got)
+		}
+	}
 }
 
 func TestCopyCallsWebhooksAfterItsTakeover(t *testing.T) {
@@ -69,8 +99,8 @@ func TestCopyCallsWebhooksAfterItsTakeover(t *testing.T) {
 		w.restoreFrom(production, fsm.RestoreOptions{Rehearsal: rehearsal})
 		production.receiver.got = nil
 		w.do(rootID, "DELETE", "sys/mounts/hook", nil)
-		if r := w.do(rootID, "GET", "sys/grove/revocations/"+id, nil); r.Data["state"] != "parked" {
-			t.Errorf("rehearsal=%v: got the revocation %v, want a parked one", rehearsal, r.Data)
+		if r := w.do(rootID, "GET", "sys/grove/revocations/"+id, nil); r.Data["state"] != "held" {
+			t.Errorf("rehearsal=%v: got the revocation %v, want a held one", rehearsal, r.Data)
 		}
 		w.do(rootID, "POST", "sys/grove/take-over", nil)
 		w.awaitEmptyQueue()

@@ -44,6 +44,9 @@ type LastRestore struct {
 	// UntilFenced marks a Copy that a promotion has made of a primary which was no copy itself. The fencing of
 	// that primary ends it.
 	UntilFenced bool `cbor:"21,keyasint,omitempty"`
+	// Inherited is the time of the restore that has made this state a Copy. A restore of the copy's own
+	// backup keeps it.
+	Inherited token.Instant `cbor:"22,keyasint,omitempty"`
 }
 
 // AwaitsTakeover reports whether the cluster is a copy or a rehearsal.
@@ -60,10 +63,11 @@ func Inherits(m, now *Machine, way Way) bool {
 	case way.Promotion:
 		return way.Unfenced
 	}
-	was, is := m.Restores.Last.Copy, now.Restores.Last.Copy
-	lacksMarks := is && !was
+	snapshotIsCopy, presentIsCopy := m.Restores.Last.Copy, now.Restores.Last.Copy
+	// Such a snapshot precedes the restore that has made the copy, so its leases are not marked as inherited.
+	lacksMarks := presentIsCopy && !snapshotIsCopy
 	// If the salt has changed, a takeover since the snapshot was that of another original.
-	neverTookOver := was && m.Meta.Cluster.Salt != now.Meta.Cluster.Salt
+	neverTookOver := snapshotIsCopy && m.Meta.Cluster.Salt != now.Meta.Cluster.Salt
 	return m.Meta.Cluster.ClusterID != now.Meta.Cluster.ClusterID || lacksMarks || neverTookOver
 }
 
@@ -91,7 +95,12 @@ func (r *restoreRecord) Merge(mg *RestoreMerge) {
 	if mg.Promotion {
 		before = r.Last
 	}
+	inherited := r.Last.Inherited
+	if mg.Inherits {
+		inherited = mg.Restored.Meta.At
+	}
 	r.Last = LastRestore{
+		Inherited:   inherited,
 		Copy:        mg.Inherits || before.Copy,
 		UntilFenced: mg.Inherits && mg.Promotion && !before.AwaitsTakeover(),
 		StoreEpoch:  max(r.Last.StoreEpoch, mg.Present.Restores.Last.StoreEpoch) + 1,

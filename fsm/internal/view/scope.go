@@ -59,6 +59,9 @@ func (v Scope) InRehearsal() bool { return v.m.Restores.Last.Rehearsal }
 // IsCopy reports whether the state comes from another cluster that may still run; see core.LastRestore.
 func (v Scope) IsCopy() bool { return v.m.Restores.Last.Copy }
 
+// Inherited returns the time of the restore that has made the cluster a copy. It is valid only if IsCopy.
+func (v Scope) Inherited() token.Instant { return v.m.Restores.Last.Inherited }
+
 // PrecedesRehearsal reports whether the cluster is in a rehearsal that may have begun after at.
 func (v Scope) PrecedesRehearsal(at token.Instant) bool {
 	return v.InRehearsal() && at <= v.m.Restores.Last.Restored

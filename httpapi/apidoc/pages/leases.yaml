@@ -102,7 +102,8 @@ routes:
     summary: Revokes as `revoke-prefix` does, but gives up on resources that cannot be removed.
     description: Grove tries each removal once, including those that were already waiting, and
       forgets those that fail. Use it when a database is gone for good. The resources then stay
-      unless you remove them.
+      unless you remove them. A [copy](../backups.md#a-copy-of-another-cluster) forgets its inherited
+      leases without an attempt.
     parameters:
       sync: (compat) It has no effect.
 
@@ -111,13 +112,14 @@ routes:
     description: In the root namespace, this route and those below it cover all namespaces, also
       deleted ones.
     parameters:
-      state: Lists only the revocations that are `pending`, `retrying` or `parked`.
+      state: Lists only the revocations that are `pending`, `retrying`, `parked` or `held`.
       limit: (default 1000) The largest number of revocations in the response.
       after: The `next_after` of the previous page.
     data:
       pending: (integer) The number of revocations that were not tried yet.
       retrying: (integer) The number of those that have failed and will be tried again.
       parked: (integer) The number of those that have failed 24 times.
+      held: (integer) The number of those that a [copy](../backups.md#a-copy-of-another-cluster) leaves to its original.
       revocations: (list of revocation) One page of revocations.
       next_after: (string; optional) The value of `after` for the next page, if this one is full.
 
@@ -130,6 +132,8 @@ routes:
 
   - route: POST sys/grove/revocations/{revocation}/retry
     summary: Tries to remove the resource of a dead lease now, even if its revocation is parked.
+    errors:
+      400: The revocation is held.
 
   - route: POST sys/grove/revocations/{revocation}/force
     summary: Tries once more to remove the resource of a dead lease, and forgets it if that fails.
@@ -191,7 +195,7 @@ objects:
       lease_id: (string) The ID of the lease.
       namespace: (string; optional) The path of the namespace, if that is not the one of the request. A
         deleted namespace has its ID in brackets instead.
-      state: (string) One of `pending`, `retrying` and `parked`.
+      state: (string) One of `pending`, `retrying`, `parked` and `held`.
       mount: (string) The path of the lease engine.
       mount_accessor: (string) The accessor of that mount.
       type: (string) The type of the lease engine.

@@ -142,7 +142,7 @@ routes:
       tokens: (integer) The number of live service tokens.
       leases: (integer) The number of live leases.
       locks: (integer) The number of locks.
-      revocations: (map of integer) The numbers of `pending`, `retrying` and `parked` revocations.
+      revocations: (map of integer) The numbers of `pending`, `retrying`, `parked` and `held` revocations.
       memory: (memory) The memory budget and its use.
       counters: (map of integer) The `requests` of this node, with those that were `refused` or have
         `failed`, and the cluster's totals of tokens that were `created` or have `ended`, and of

@@ -80,7 +80,7 @@ func checkRevocations(f *facts) (found []diagnosis.Finding) {
 	case f.isCopy:
 		found = append(found, diagnosis.Finding{
 			Severity: diagnosis.Warning,
-			Problem: fmt.Sprintf("This cluster is a restored copy of another one (%d revocations are parked for that).",
+			Problem: fmt.Sprintf("This cluster is a restored copy of another one (%d revocations are held for that).",
 				f.metrics.Revocations.Held),
 			Consequence: "Restored database users stay until their maximum TTL. It rotates no restored password, " +
 				"sends no notice and runs no secrets plugin.",

@@ -21,9 +21,9 @@ type cleanup struct {
 
 // queue is the content of the page of clean-ups.
 type queue struct {
-	Pending, Retrying, Parked int
-	Cleanups                  []cleanup `json:"revocations"`
-	NextAfter                 string    `json:"next_after"`
+	Pending, Retrying, Parked, Held int
+	Cleanups                        []cleanup `json:"revocations"`
+	NextAfter                       string    `json:"next_after"`
 
 	State   string // selects the rows, "" for all
 	CanList bool

@@ -3,13 +3,16 @@ package entity
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/internal/unicode15"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -58,11 +61,25 @@ func (c *Offboard) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if r.Code != 0 {
 		return r
 	}
+	releaseLeasesOf(m, id)
 	if c.Disable && !e.Disabled {
 		// This cannot be refused: the entity exists, and only its flag changes.
 		new(PutEntity{Change: identity.EntityChange{ID: id, Disabled: new(true)}}).Apply(m, x)
 	}
 	return r
+}
+
+// releaseLeasesOf releases the inherited leases of an entity, and of those that were merged into it.
+func releaseLeasesOf(m *core.Machine, id identity.ID) {
+	leases.Of(m).ReleaseIf(func(l *lease.Lease) bool {
+		if !m.Namespaces.Reach().Owns(l.ID) {
+			return false
+		}
+		return slices.ContainsFunc(strings.Fields(l.Holder.Entities), func(holder string) bool {
+			e, stored := m.Identities().OfToken(holder)
+			return holder == id.String() || (stored && e.ID == id)
+		})
+	})
 }
 
 func (c *Offboard) GoingBack(*core.Machine) core.Outcome {

@@ -170,11 +170,15 @@ func (s *search) findTokens(f *core.Frozen) {
 func (s *search) findLeases() {
 	s.leases.Walk("", "", func(l *lease.Lease) bool {
 		if holder := s.holders[l.Owner]; holder != 0 && l.Certificate == nil && s.leases.Holds(l, s.Now) {
-			own := token.NewStep(token.LeaseStep, token.StepIDOf(l.ID), l.Issued, l.Path())
+			own := stepOf(l)
 			s.consider(Credential{Kind: own.Kind, Name: l.ID, Expires: l.Expires, Trail: s.tokens.Trail(holder).Then(own)}, holder)
 		}
 		return true
 	})
+}
+
+func stepOf(l *lease.Lease) token.Step {
+	return token.NewStep(token.LeaseStep, token.StepIDOf(l.ID), l.Issued, l.Path())
 }
 
 func (s *search) findCertificates(f *core.Frozen) {

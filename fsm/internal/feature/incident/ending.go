@@ -148,10 +148,23 @@ func (c *EndCredentials) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 			m.Mounts.SetStorage(e.Mount, s.Delete(e.Key).Delete(e.IndexKey))
 		}
 	}
+	if in.Unfinished && c.size() == 0 {
+		leases.Of(m).ReleaseIf(in.coversInherited)
+	}
 	if in.Unfinished = in.Unfinished && c.size() > 0; in.Ended.Total() == 0 {
 		in.Ended = c.Found
 	}
 	return Of(m).put(m, in)
+}
+
+// coversInherited reports whether the incident covers an inherited lease. The search omits those that have
+// ended, although a copy still holds back their revocations.
+func (in *Incident) coversInherited(l *lease.Lease) bool {
+	if l.Holder.Trail == "" {
+		return false
+	}
+	holder := l.Holder.Trail.Unpack()
+	return in.Source.Covers(holder) || in.Source.Covers(holder.Then(stepOf(l)))
 }
 
 // liftsLock reports whether an ending lifts a holder's lock on the token with a trail. An ending gives no access

@@ -2,6 +2,8 @@ package leases
 
 import (
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -13,7 +15,7 @@ import (
 // A copy of another cluster inherits the leases of that cluster, which may go on renewing them. However such a
 // lease ends, its revocation waits for lease.Lease.LatestEnd. Only a takeover, or a request whose purpose is a
 // revocation, releases it earlier. The disabling of a mount is no such request, because operators disable mounts
-// to keep a copy away from production.
+// to keep a copy away from production. Neither is a forced revocation, whose purpose is to forget leases.
 
 // TakeOver states that no other cluster acts on what this one has restored. It also ends a rehearsal.
 type TakeOver struct {
@@ -41,8 +43,18 @@ func (*TakeOver) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 // InheritAll marks all leases of a restored state as those of another cluster.
 func (ls *Leases) InheritAll() {
 	if ls.meta.Supports(core.TakeoverVersion) {
-		ls.Table.Inherit(ls.meta.At)
+		ls.Table.Inherit(ls.meta.At, ls.holderOf)
 	}
+}
+
+// holderOf describes the token of a lease. That token may have expired since the snapshot.
+func (ls *Leases) holderOf(l *lease.Lease) lease.Holder {
+	ref := ls.tokens.Forest.Find(l.Owner)
+	if ref == 0 || !ls.tokens.Forest.Alive(ref, l.Issued) {
+		return lease.Holder{}
+	}
+	t := ls.tokens.Forest.Token(ref)
+	return lease.Holder{Trail: t.Trail().Pack(), Entities: strings.Join(slices.Collect(t.Login().Entities), " ")}
 }
 
 // upgradeRehearsal gives a rehearsal of an earlier cluster version the marks that a new one has.
@@ -50,7 +62,8 @@ func upgradeRehearsal(m *core.Machine, from uint32) {
 	last := &m.Restores.Last
 	if from < core.TakeoverVersion && m.Meta.Supports(core.TakeoverVersion) && last.Rehearsal {
 		_, last.Copy = m.Restored()
-		Of(m).Table.Inherit(last.Restored)
+		last.Inherited = last.Restored
+		Of(m).Table.Inherit(last.Restored, Of(m).holderOf)
 	}
 }
 
@@ -92,7 +105,21 @@ func (ls *Leases) RevokeOnRequest(l *lease.Lease) {
 	ls.Table.RetryNow(l, ls.meta.At, false)
 }
 
-// releaseBelow releases the leases below path, and the lease with the ID path.
+// ReleaseIf releases the inherited leases that a request selects, also those whose token has ended.
+func (ls *Leases) ReleaseIf(selects func(*lease.Lease) bool) {
+	if !ls.mayRelease() {
+		return
+	}
+	ls.Table.WalkInherited(func(l *lease.Lease) bool {
+		if selects(l) {
+			ls.release(l)
+		}
+		return true
+	})
+}
+
+// releaseBelow releases the leases below path, the lease with the ID path, and those of the tokens that were
+// issued at path or below it.
 func (ls *Leases) releaseBelow(path string) {
 	if !ls.mayRelease() {
 		return
@@ -101,6 +128,23 @@ func (ls *Leases) releaseBelow(path string) {
 		ls.Table.Release(l, ls.meta.At)
 	}
 	ls.Table.Walk(path+"/", "", ls.release)
+	ls.ReleaseIf(func(l *lease.Lease) bool {
+		return l.Holder.Trail != "" && strings.HasPrefix(l.Holder.Trail.Unpack().Last().Path+"/", path+"/")
+	})
+}
+
+// releaseEndedToken releases the leases of a token that a request names by its value, and that has ended.
+func releaseEndedToken(m *core.Machine, t core.Target) {
+	ls := Of(m)
+	if !ls.mayRelease() || t.Token == (token.Hash{}) {
+		return
+	}
+	ls.Table.WalkInheritedOf(t.Token, func(l *lease.Lease) bool {
+		if m.Namespaces.Reach().Owns(l.ID) {
+			ls.release(l)
+		}
+		return true
+	})
 }
 
 func (ls *Leases) release(l *lease.Lease) bool {

@@ -4,12 +4,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -89,7 +93,6 @@ func TestCopyRevokesOnRequest(t *testing.T) {
 	for name, request := range map[string]func(*original) core.Command{
 		"lease":           func(b *original) core.Command { return &leases.RevokeLease{ID: b.lease} },
 		"prefix of lease": func(b *original) core.Command { return &core.RevokePrefix{Prefix: "db/creds"} },
-		"force":           func(b *original) core.Command { return &core.RevokeForce{Prefix: "db"} },
 		"parent":          func(b *original) core.Command { return &core.RevokeToken{Target: core.Target{Token: b.parent}} },
 		"orphaning":       func(b *original) core.Command { return &core.RevokeOrphan{Target: core.Target{Token: b.child}} },
 		"prefix of token": func(b *original) core.Command { return &core.RevokePrefix{Prefix: "auth/ci"} },
@@ -110,6 +113,73 @@ func TestCopyRevokesOnRequest(t *testing.T) {
 				b.Check()
 			})
 		}
+	}
+}
+
+func (b *original) endIncident(s token.Source) {
+	b.MustApply(&incident.PutIncident{Name: "i", Source: s, End: true})
+	plan := func() []*incident.EndCredentials { return incident.PlanEnding(b.M.Freeze(), "i", storage.Layouts{}) }
+	for steps := plan(); len(steps) > 0; steps = plan() {
+		b.MustApply(steps[0])
+	}
+}
+
+func TestCopyRevokesTheLeasesOfEndedTokensOnRequest(t *testing.T) {
+	for name, request := range map[string]func(*original, identity.ID){
+		"offboarding":         func(b *original, id identity.ID) { b.MustApply(&entity.Offboard{Entity: id}) },
+		"incident of owner":   func(b *original, id identity.ID) { b.endIncident(token.Source{Owners: []string{id.String()}}) },
+		"incident of a path":  func(b *original, _ identity.ID) { b.endIncident(token.Source{Path: "db/creds"}) },
+		"token":               func(b *original, _ identity.ID) { b.MustApply(&core.RevokeToken{Target: core.Target{Token: b.child}}) },
+		"prefix of the token": func(b *original, _ identity.ID) { b.MustApply(&core.RevokePrefix{Prefix: "auth/token/create/job"}) },
+	} {
+		for state, age := range map[string]struct{ before, after time.Duration }{
+			"live": {}, "expired in the copy": {after: 2 * time.Minute}, "expired before the restore": {before: 2 * time.Minute},
+		} {
+			t.Run(name+"/"+state, func(t *testing.T) {
+				b := &original{Fixture: fsmtest.NewCurrentFixture(t)}
+				method, db, hook := b.EnableAuthMount("up"), b.EnableLeaseMount("db/"), b.EnableLeaseMount("hook/")
+				login, amy := b.LogIn(method, "amy")
+				other, _ := b.LogIn(method, "bob")
+				b.child = b.CreateToken(login, func(r *token.Record) { r.TTL, r.Path = time.Minute, "auth/token/create/job" })
+				b.lease = b.IssueLease(db, b.child, "creds/1", "")
+				bystander := b.IssueLease(hook, b.CreateToken(other, func(r *token.Record) { r.TTL = time.Minute }), "leases/1", "")
+				snapshot := b.Clone()
+				b.pass(age.before)
+				b.M.Meta.Cluster.ClusterID = "staging"
+				b.Restore(snapshot, 10)
+				b.pass(age.after)
+				b.SnapshotAndRestore()
+				b.WantDue()
+
+				request(b, amy)
+				b.pass(time.Second)
+				b.WantDue(b.lease)
+				if l, _ := leases.Of(b.M).Table.Row(bystander); !l.Inherited {
+					t.Error("the request has released another lease")
+				}
+				b.Check()
+			})
+		}
+	}
+}
+
+func TestCopyFinishesTheRevocationsOfItsOriginal(t *testing.T) {
+	b := newOriginal(t, 3*time.Hour)
+	b.MustApply(&leases.RevokeLease{ID: b.lease})
+	b.pass(time.Second)
+	b.becomeCopy()
+	b.WantDue(b.lease)
+	b.Check()
+}
+
+func TestRestoreOfACopysOwnBackupKeepsTheTimeOfItsInheritance(t *testing.T) {
+	b := newOriginal(t, 3*time.Hour)
+	b.becomeCopy()
+	want := b.M.Restores.Last.Restored
+	b.pass(time.Minute)
+	b.Restore(b.Clone(), 10)
+	if got := b.M.Restores.Last; got.Inherited != want || got.Restored == want {
+		t.Errorf("got %+v, want a later restore that has inherited at %d", got, want)
 	}
 }
 

@@ -173,7 +173,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has given up revoking {{ $value }} leases."
-          description: Their database users still exist. Mend the cause and retry the revocations, or let a restored copy take over.
+          description: Their database users still exist. Mend the cause and retry the revocations.
       - alert: GroveNeedsAttention
         # The delay lets a rolling restart pass. The urgent causes have rules of their own.
         expr: max by (job, check) (grove_diagnose_severity) > 0
