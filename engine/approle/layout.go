@@ -10,6 +10,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{
 		Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex,
 		Admits: needsNoSecretID, SecretFields: []string{"role_id", "padded_role_id", "unbound"},
+		Accounts: func(_ string, role []byte) []string { return []string{storage.Field[string](role, "role_id")} },
 	},
 	{Prefix: "role_id/", Class: storage.Auxiliary},
 	// A new secret ID comes with the deletion of expired ones, and must not hold with that.

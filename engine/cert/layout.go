@@ -6,7 +6,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: configKey, Class: storage.Credential},
 	{
 		Prefix: "cert/", Class: storage.Credential, Policies: true, RolePath: "certs/", LowerCase: true,
-		Admits: pinsClient, SecretFields: []string{"certificate"},
+		Admits: pinsClient, SecretFields: []string{"certificate"}, Accounts: pinnedAccounts,
 	},
 	{Prefix: crlPrefix, Path: "crls/", Class: storage.Revocation},
 	{Prefix: crlPartPrefix, Path: "crls/", Class: storage.Revocation},
@@ -21,4 +21,16 @@ var layout = &storage.Layout{Objects: []storage.Object{
 func pinsClient(entry []byte) bool {
 	t, err := parseTrusted(storage.Field[string](entry, "certificate"))
 	return err == nil && t.pinned
+}
+
+// pinnedAccounts returns the aliases of the clients that an entry pins.
+func pinnedAccounts(_ string, entry []byte) (accounts []string) {
+	t, err := parseTrusted(storage.Field[string](entry, "certificate"))
+	if err != nil {
+		return nil
+	}
+	for _, c := range t.certs {
+		accounts = append(accounts, aliasOf(c))
+	}
+	return accounts
 }

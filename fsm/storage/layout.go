@@ -80,6 +80,8 @@ type Object struct {
 	// because the present secret must not get the former rights. Without SecretFields, the whole entry is the secret.
 	Admits       func(entry []byte) bool
 	SecretFields []string
+	// Accounts returns the names of the entity aliases under which such an entry logs in.
+	Accounts func(name string, entry []byte) []string
 	// CreatedField is a JSON field with the token.Instant at which such an entry was created, if it has one.
 	CreatedField string
 	// SecretID is set if the entries are credentials for logins that tokens obtain. Incidents list and delete them.

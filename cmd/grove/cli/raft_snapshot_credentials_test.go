@@ -261,3 +261,35 @@ func TestARestoreSaysThatTheTokenOfItsCallerEnds(t *testing.T) {
 	want(second, "-dry-run ", true, true)
 	want(second, "", true, true)
 }
+
+func TestARestoreGivesANamesakeNoFormerEntity(t *testing.T) {
+	t.Parallel()
+	s, file := startDevServer(t), filepath.Join(t.TempDir(), "backup")
+	l := credentialLab{t, s.addrs[0], s.root, ""}
+	l.run("auth enable userpass")
+	entityOf := func(login string) string { return l.run("token lookup -field=entity_id " + l.run(login)) }
+	logins, entities := map[string]string{}, map[string]string{}
+	for _, name := range []string{"namesake", "idle-namesake", "new-password", "lost-entity"} {
+		logins[name] = l.newUser("userpass", name)
+		entities[name] = entityOf(logins[name])
+	}
+	l.run("operator raft snapshot save " + file)
+	for _, name := range []string{"namesake", "idle-namesake", "lost-entity"} {
+		l.run("delete identity/entity/id/" + entities[name])
+	}
+	l.run("delete auth/userpass/users/namesake")
+	l.run("delete auth/userpass/users/idle-namesake")
+	for _, name := range []string{"namesake", "idle-namesake", "new-password"} {
+		l.run("write auth/userpass/users/" + name + " password=pw2")
+		logins[name] += "2"
+	}
+	l.run(logins["namesake"])
+
+	l.run("operator raft snapshot restore " + file)
+	for name, login := range logins {
+		want := !strings.HasSuffix(name, "namesake")
+		if got := entityOf(login) == entities[name]; got != want {
+			t.Errorf("%s has the entity of the snapshot: %t, want %t", name, got, want)
+		}
+	}
+}

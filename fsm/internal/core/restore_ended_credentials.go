@@ -24,6 +24,7 @@ const (
 	ChangeOfTokenUses   = "token_uses" // also a shortened lifetime
 	ChangeOfBatchPath   = "batch_tokens_of_path"
 	ChangeOfBatchFilter = "batch_tokens_of_filter"
+	changeOfAlias       = "entity_alias"
 )
 
 // ChangeOfReturnedLogins is the kind of the login methods that return with the credentials of the snapshot.
@@ -45,7 +46,9 @@ func (f Fork) Shares(created token.Instant) bool {
 
 // Supersedes reports whether the present entry, which may be missing, is a later state of the saved one of the snapshot.
 func (f Fork) Supersedes(present, saved storage.Entry) bool {
-	return f.DiscardedAfter == 0 || saved.Version <= f.Version.Index || present.Version > saved.Version
+	savedIndex, presentIndex := saved.Version, present.Version // of the log entries that wrote them
+	precedesFork := f.DiscardedAfter == 0 || savedIndex <= f.Version.Index
+	return precedesFork || presentIndex > savedIndex
 }
 
 // ForkWith returns the point at which the histories of m and a snapshot part, false if m knows none. The snapshot may
@@ -166,6 +169,26 @@ func (m *Machine) EndTokensOfDeletedEntities(now *Machine, fork Fork, ended *Res
 	m.Tokens.revokeOwnedBy(deleted, func(t forest.Token) {
 		ended.Add(ChangeOfToken, RestoreEnded, string(new(t.Copy()).Accessor()))
 	})
+}
+
+// DropFormerAlias deletes the alias of an account whose present secret stays, unless the account still belongs to that
+// entity in the present state now. The secret may be that of a namesake, who must not get the former entity's rights.
+func (m *Machine) DropFormerAlias(now *Machine, fork Fork, accessor, account string, ended *RestoreChanges) {
+	former, ok := m.Identities().EntityByAlias(accessor, account)
+	if !ok {
+		return
+	}
+	present, hasOwner := now.Identities().EntityByAlias(accessor, account)
+	if hasOwner && slices.Contains(now.Identities().AllIDs(present.ID.String()), former.ID.String()) {
+		return
+	}
+	for a := range former.Aliases.All {
+		if a.Mount == accessor && fork.Shares(a.Created) {
+			stamp := identity.Stamp{At: m.Meta.At, Epoch: m.Rules.Epoch}
+			m.Entities.Store.DeleteAlias(a.ID, stamp)
+			ended.Add(changeOfAlias, RestoreEnded, a.Name)
+		}
+	}
 }
 
 // instanceSettings has the prefixes of the settings whose deletion ends a secret or tokens: the clients and resources

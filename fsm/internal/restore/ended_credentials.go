@@ -84,6 +84,9 @@ func keepEndedEntries(m, now *core.Machine, fork core.Fork, changes *core.Restor
 			}
 		}
 		m.Mounts.SetStorage(mt.UUID, s.restored)
+		for _, account := range s.renewedAccounts {
+			m.DropFormerAlias(now, fork, mt.Accessor, account, changes)
+		}
 	}
 }
 
@@ -93,6 +96,7 @@ type endedEntries struct {
 	restored, present storage.Store
 	fork              core.Fork
 	changes           *core.RestoreChanges
+	renewedAccounts   []string // those of the saved entries that have another secret now
 }
 
 // keepMarks copies the present records of revocations or uses.
@@ -127,6 +131,9 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 		case isSuperseded && hasOtherSecret(old.Value, e.Value, o.SecretFields):
 			s.restored = s.restored.Put(key, e)
 			renewed = append(renewed, key)
+			if o.Accounts != nil {
+				s.renewedAccounts = append(s.renewedAccounts, o.Accounts(path.Base(key), old.Value)...)
+			}
 		default:
 			return true
 		}
