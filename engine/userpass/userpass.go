@@ -44,6 +44,8 @@ type user struct {
 	Hash       []byte                  `json:"hash"` // empty until the password of the old server is adopted
 	// Readmitted is when an operator last asked for the old password of this existing user.
 	Readmitted token.Instant `json:"readmitted,omitempty"`
+	// Created tells a user from a deleted one of the same name. It is 0 for the users of earlier releases.
+	Created token.Instant `json:"created,omitempty"`
 }
 
 var (
@@ -121,7 +123,7 @@ func (m *method) writeUser(ctx context.Context, rq *engine.Request) (*engine.Res
 	case u == nil && !given && !adopts:
 		return nil, errNoPassword
 	case u == nil:
-		u = new(user)
+		u = &user{Created: rq.Now}
 	case adopts:
 		u.Hash, u.Readmitted = nil, rq.Now
 		rq.Storage.Delete(deletionKey(userName(rq)))

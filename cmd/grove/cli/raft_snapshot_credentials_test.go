@@ -268,28 +268,39 @@ func TestARestoreGivesANamesakeNoFormerEntity(t *testing.T) {
 	l := credentialLab{t, s.addrs[0], s.root, ""}
 	l.run("auth enable userpass")
 	entityOf := func(login string) string { return l.run("token lookup -field=entity_id " + l.run(login)) }
+	users := map[string]struct{ recreated, losesEntity, losesPolicy, keepsAlias bool }{
+		"namesake":                {recreated: true, losesEntity: true},
+		"namesake-in-same-entity": {recreated: true, losesPolicy: true},
+		"recreated":               {recreated: true, keepsAlias: true},
+		"new-password":            {losesPolicy: true, keepsAlias: true},
+		"lost-entity":             {losesEntity: true, keepsAlias: true},
+	}
 	logins, entities := map[string]string{}, map[string]string{}
-	for _, name := range []string{"namesake", "idle-namesake", "new-password", "lost-entity"} {
+	for name := range users {
 		logins[name] = l.newUser("userpass", name)
 		entities[name] = entityOf(logins[name])
+		l.run("write identity/entity/id/" + entities[name] + " policies=admin")
 	}
 	l.run("operator raft snapshot save " + file)
-	for _, name := range []string{"namesake", "idle-namesake", "lost-entity"} {
-		l.run("delete identity/entity/id/" + entities[name])
-	}
-	l.run("delete auth/userpass/users/namesake")
-	l.run("delete auth/userpass/users/idle-namesake")
-	for _, name := range []string{"namesake", "idle-namesake", "new-password"} {
+	for name, user := range users {
+		if user.recreated {
+			l.run("delete auth/userpass/users/" + name)
+		}
+		if user.losesEntity {
+			l.run("delete identity/entity/id/" + entities[name])
+		}
+		if user.losesPolicy {
+			l.run("write identity/entity/id/" + entities[name] + " policies=intern")
+		}
 		l.run("write auth/userpass/users/" + name + " password=pw2")
 		logins[name] += "2"
+		l.run(logins[name])
 	}
-	l.run(logins["namesake"])
 
 	l.run("operator raft snapshot restore " + file)
-	for name, login := range logins {
-		want := !strings.HasSuffix(name, "namesake")
-		if got := entityOf(login) == entities[name]; got != want {
-			t.Errorf("%s has the entity of the snapshot: %t, want %t", name, got, want)
+	for name, user := range users {
+		if got := entityOf(logins[name]) == entities[name]; got != user.keepsAlias {
+			t.Errorf("%s has the entity of the snapshot: %t, want %t", name, got, user.keepsAlias)
 		}
 	}
 }

@@ -171,15 +171,15 @@ func (m *Machine) EndTokensOfDeletedEntities(now *Machine, fork Fork, ended *Res
 	})
 }
 
-// DropFormerAlias deletes the alias of an account whose present secret stays, unless the account still belongs to that
-// entity in the present state now. The secret may be that of a namesake, who must not get the former entity's rights.
+// DropFormerAlias deletes the alias of an account whose present credential may belong to a namesake. The alias stays
+// only if it grants what it grants in the present state now.
 func (m *Machine) DropFormerAlias(now *Machine, fork Fork, accessor, account string, ended *RestoreChanges) {
 	former, ok := m.Identities().EntityByAlias(accessor, account)
 	if !ok {
 		return
 	}
 	present, hasOwner := now.Identities().EntityByAlias(accessor, account)
-	if hasOwner && slices.Contains(now.Identities().AllIDs(present.ID.String()), former.ID.String()) {
+	if hasOwner && present.ID == former.ID && former.SameRights(&present) {
 		return
 	}
 	for a := range former.Aliases.All {

@@ -84,7 +84,7 @@ func keepEndedEntries(m, now *core.Machine, fork core.Fork, changes *core.Restor
 			}
 		}
 		m.Mounts.SetStorage(mt.UUID, s.restored)
-		for _, account := range s.renewedAccounts {
+		for _, account := range s.namesakes {
 			m.DropFormerAlias(now, fork, mt.Accessor, account, changes)
 		}
 	}
@@ -96,7 +96,7 @@ type endedEntries struct {
 	restored, present storage.Store
 	fork              core.Fork
 	changes           *core.RestoreChanges
-	renewedAccounts   []string // those of the saved entries that have another secret now
+	namesakes         []string // the accounts that may have another holder than in the snapshot
 }
 
 // keepMarks copies the present records of revocations or uses.
@@ -131,9 +131,7 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 		case isSuperseded && hasOtherSecret(old.Value, e.Value, o.SecretFields):
 			s.restored = s.restored.Put(key, e)
 			renewed = append(renewed, key)
-			if o.Accounts != nil {
-				s.renewedAccounts = append(s.renewedAccounts, o.Accounts(path.Base(key), old.Value)...)
-			}
+			s.namesakes = append(s.namesakes, accountsOfNewHolder(o, path.Base(key), old.Value, e.Value)...)
 		default:
 			return true
 		}
@@ -153,6 +151,16 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 			s.restored = s.restored.Put(index, storage.Entry{Value: []byte(path.Base(key)), Version: e.Version})
 		}
 	}
+}
+
+// accountsOfNewHolder returns the accounts of an entry with another secret, unless its time of creation proves that
+// the holder is the same.
+func accountsOfNewHolder(o storage.Object, name string, old, present []byte) []string {
+	sameHolder := o.CreatedField != "" && !hasOtherSecret(old, present, []string{o.CreatedField})
+	if o.Accounts == nil || sameHolder {
+		return nil
+	}
+	return slices.Concat(o.Accounts(name, old), o.Accounts(name, present))
 }
 
 // hasOtherSecret reports whether two different values of an entry differ in one of the JSON fields. Without fields,
