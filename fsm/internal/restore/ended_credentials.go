@@ -124,7 +124,8 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 		if isUnchanged || (o.Admits != nil && !o.Admits(old.Value)) {
 			return true
 		}
-		precedesFork := o.CreatedField != "" && s.fork.Shares(storage.Field[token.Instant](old.Value, o.CreatedField))
+		created := storage.Field[token.Instant](old.Value, o.CreatedField)
+		precedesFork := created != 0 && s.fork.Shares(created)
 		switch isSuperseded := s.fork.Supersedes(e, old); {
 		case e.Version == 0 && (isSuperseded || precedesFork):
 			s.restored = s.restored.Delete(key)

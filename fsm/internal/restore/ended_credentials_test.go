@@ -1,12 +1,15 @@
 package restore_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/setting"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -112,6 +115,33 @@ func TestSnapshotKeepsDeletedAndReplacedClientsEnded(t *testing.T) {
 	for name, want := range map[string]string{"deleted": "", "replaced": replaced, "edited": saved} {
 		if got, _ := b.M.Settings().Get("oidc/client/" + name); string(got) != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestForwardRestoreEndsOnlyUsersThatPrecedeTheFork(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	mt := b.EnableAuthMount("a")
+	put := func(name string, created token.Instant) {
+		b.MustApply(b.Transaction(mt, fsmtest.Put("user/"+name, fmt.Sprintf(`{"created":%d}`, created))))
+	}
+	created := b.At
+	put("edited", created)
+	older := b.Clone()
+	b.At++
+	put("edited", created)
+	put("newer", b.At)
+	put("of-earlier-release", 0)
+	newer := b.Clone()
+	b.Restore(older, 0)
+	b.MustApply(b.Transaction(mt, core.Write{Kind: core.WriteDelete, Key: "user/edited"}))
+
+	users := storage.Object{Prefix: "user/", Class: storage.Credential, Admits: storage.Always, CreatedField: "created"}
+	newer.SetLayouts(storage.Layouts{Methods: map[string]storage.Layout{"userpass": {Objects: []storage.Object{users}}}})
+	restore.Merge(newer, b.M, core.Way{})
+	for name, want := range map[string]bool{"edited": false, "newer": true, "of-earlier-release": true} {
+		if got := newer.Mounts.Storage(mt.UUID).Find("user/"+name).Version != 0; got != want {
+			t.Errorf("the user %s exists: %t, want %t", name, got, want)
 		}
 	}
 }
