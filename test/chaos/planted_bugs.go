@@ -305,7 +305,7 @@ var bugs = []bug{
 		{"fsm/internal/feature/adoption/adoption_commands.go", "case a.Has(rec.Accessor) ||", "case !PLANTED && a.Has(rec.Accessor) ||"},
 	}},
 	{"secret-id-adopted-again", "a secret ID whose uses are gone is adopted again", []string{"adoption"}, []edit{
-		{"engine/approle/adoption.go", "\treturn barred\n", "\treturn !PLANTED && barred\n"},
+		{"engine/approle/adoption.go", "\treturn barred || destroyed\n", "\treturn !PLANTED && (barred || destroyed)\n"},
 	}},
 	{"move-in-two-steps", "a folder is moved by a copy and a deletion", []string{"kv"}, []edit{
 		{"httpapi/kvapi/folder.go", "\t\t_, err = rq.Propose(c)\n", `		if move, ok := c.(*fsm.CopySecrets); PLANTED && ok && move.Move {

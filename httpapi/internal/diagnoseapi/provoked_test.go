@@ -37,7 +37,7 @@ func grep(t *testing.T, expression string, patterns ...string) (found []string) 
 func TestEachFindingIsProvoked(t *testing.T) {
 	awaited := grep(t, `\.(?:mend|awaitFinding|wantFinding|hasFinding)\("([^"]+ [^"]+)"`,
 		"test/e2e/diagnose*_test.go", "test/e2e/plugin_image_test.go", "test/e2e/seal/former_seal_test.go", "test/e2e/failure/disk_full_linux_test.go",
-		"cluster/*_test.go")
+		"test/e2e/restored_copy_test.go", "cluster/*_test.go")
 	problems := grep(t, `[Pp]roblem\b[\w., ]*(?::|=)[^"\n]*"(.+)"`,
 		"internal/diagnosis/*_checks.go", "httpapi/internal/diagnoseapi/*_checks.go")
 	variable := regexp.MustCompile(`%\w|"[^"]*"`)
