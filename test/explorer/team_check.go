@@ -3,6 +3,7 @@ package explorer
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"maps"
@@ -228,6 +229,7 @@ func (w *teams) removeBusyTeam() {
 				w.fail("root cannot delete the busy team", "%s: %d %s", ns.Path, r.status, r.body)
 			}
 		}
+		w.eraseRetained(n)
 	}
 	want, got := w.alone.countRows(), w.beside.countRows()
 	left := slices.DeleteFunc(slices.Sorted(maps.Keys(got)), func(name string) bool {
@@ -238,6 +240,21 @@ func (w *teams) removeBusyTeam() {
 			got[left[0]], want[left[0]])
 	}
 	w.tally.of("root deletes the busy team").admitted++
+}
+
+// eraseRetained erases the mounts with protected keys, which a node otherwise keeps for a week.
+func (w *teams) eraseRetained(n *node) {
+	var list struct {
+		Data struct {
+			Requests []struct{ ID string }
+		}
+	}
+	n.check(json.Unmarshal(w.on(n, call{method: "GET", path: "sys/grove/undo?retained=true"}.as(root)).body, &list))
+	for _, retained := range list.Data.Requests {
+		if r := w.on(n, call{method: "DELETE", path: "sys/grove/undo/" + retained.ID}.as(root)); !r.ok() {
+			w.fail("root cannot erase a retained mount", "%d %s", r.status, r.body)
+		}
+	}
 }
 
 // outlastDeletion names the rows that a deleted namespace may leave.
