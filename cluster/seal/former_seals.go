@@ -27,6 +27,8 @@ type StoredKey struct {
 	WrappedKey []byte      `json:"wrapped_key"`
 	Key        []byte      `json:"key"`
 	Recipients []Recipient `json:"recipients,omitempty"`
+	// Deprecated: files of release 0.9.0 may have this field, which has no effect.
+	ForClear bool `json:"for_clear,omitempty"`
 }
 
 // keys returns the envelope key, which may be nil, and those of the former seals.

@@ -20,6 +20,8 @@ type File struct {
 	Envelope *Envelope `json:"seal"`
 	// Former holds the same content for each former seal. Releases up to 0.7.0 ignore it.
 	Former []*Envelope `json:"former_seals,omitempty"`
+	// Deprecated: files of release 0.9.0 may have this field, which has no effect.
+	WasInClear bool `json:"was_in_clear,omitempty"`
 }
 
 // SealFile returns the bytes to store for a file with secret content. Without an envelope key, they
@@ -35,7 +37,7 @@ func (k *Keeper) SealCredentials(purpose string, encode func([]StoredKey) ([]byt
 	var stored []StoredKey
 	for _, key := range append(former, present) {
 		if key != nil && len(former) > 0 {
-			stored = append(stored, StoredKey{key.sealType, key.wrapped, key.plain[:], key.recipients})
+			stored = append(stored, StoredKey{Type: key.sealType, WrappedKey: key.wrapped, Key: key.plain[:], Recipients: key.recipients})
 		}
 	}
 	k.mu.Lock()
