@@ -54,6 +54,11 @@ func (d *Database) Stop() {
 	if how == nil {
 		how = os.Kill
 	}
+	d.StopWith(how)
+}
+
+// StopWith sends a signal to the server, and waits for its end.
+func (d *Database) StopWith(how os.Signal) {
 	d.Resume()
 	d.process.cmd.Process.Signal(how) // fails if the server has already exited
 	<-d.process.ended

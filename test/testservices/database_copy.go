@@ -15,6 +15,14 @@ import (
 // the users of Redis before CONFIG REWRITE. A stopped server can be copied concurrently.
 func (d *Database) Copy(t testing.TB) *Database {
 	t.Helper()
+	c := d.CopyFiles(t)
+	c.Restart(t)
+	return c
+}
+
+// CopyFiles is like Copy, but leaves the start to Restart.
+func (d *Database) CopyFiles(t testing.TB) *Database {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "database-") // the server may run as another user, without access to t.TempDir
 	if err != nil {
 		t.Fatal(err)
@@ -25,8 +33,26 @@ func (d *Database) Copy(t testing.TB) *Database {
 	d.Resume()
 	c := *d
 	c.Port, c.dataDir = freePort(t), dir
-	c.startCopy(t, &c)
 	return &c
+}
+
+// Restart starts a stopped server with its files and its address.
+func (d *Database) Restart(t testing.TB) {
+	t.Helper()
+	d.startCopy(t, d)
+}
+
+// AppendFile adds text to a file in the server's data directory, which need not exist.
+func (d *Database) AppendFile(t testing.TB, name, text string) {
+	t.Helper()
+	f, err := os.OpenFile(filepath.Join(d.dataDir, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteString(text); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Pause freezes a running server with its child processes until Resume. It needs Linux.

@@ -44,6 +44,9 @@ func (d *Database) startMariaDB(t testing.TB, daemon string, more ...string) {
 	t.Helper()
 	flags := append(d.mariaDBFlags(t), "--bind-address="+d.Host, fmt.Sprintf("--port=%d", d.Port),
 		"--socket=s", // relative to the data directory: socket paths are limited to about 100 bytes
-		"--ssl-cert="+d.cert, "--ssl-key="+d.key, "--skip-log-bin")
+		"--ssl-cert="+d.cert, "--ssl-key="+d.key,
+		// Any server can get a replica. In strict mode, a replica that has written by itself stops.
+		fmt.Sprintf("--server-id=%d", d.Port), "--log-bin=bin", "--log-slave-updates", "--gtid-strict-mode",
+		"--log-bin-trust-function-creators")
 	d.start(t, "", exec.Command(daemon, append(flags, more...)...))
 }

@@ -110,7 +110,8 @@ func (p *PostgreSQL) Start() {
 	// The data need not survive a power failure, and fsync would slow the tests down.
 	p.start(p.t, sslRequest, p.command("postgres", "-D", p.dataDir, "-p", strconv.Itoa(p.Port), "-c",
 		"listen_addresses="+p.Host, "-c", "unix_socket_directories=",
-		"-c", "fsync=off", "-c", "shared_buffers=16MB"))
+		"-c", "fsync=off", "-c", "shared_buffers=16MB",
+		"-c", "wal_keep_size=1GB", "-c", "wal_retrieve_retry_interval=100ms")) // for a replica
 	// The server accepts connections before it has finished crash recovery. Each one costs it a process.
 	end := time.Now().Add(time.Minute)
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
