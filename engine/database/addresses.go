@@ -22,6 +22,8 @@ type address struct {
 	err    error
 	number string // the name of its retiredConfig, or "" for the present connection
 	until  time.Time
+	// superseded is true if the connection has pointed to another database since. A replica may answer here.
+	superseded bool
 }
 
 // addressesOf returns the versions that a user's connection has had since issued, without the forgotten ones.
@@ -59,7 +61,25 @@ func (d *backend) addressesOf(rq *engine.Request, user *dynamicUser, issued toke
 			all = append(all, a)
 		}
 	}
+	markSuperseded(all)
 	return all, nil
+}
+
+// markSuperseded leaves out the database of the latest address, so that a lease never ends on the word of replicas
+// alone, even if its connection is deleted.
+func markSuperseded(all []address) {
+	if len(all) < 2 {
+		return
+	}
+	latest := slices.MaxFunc(all, func(a, b address) int { return a.until.Compare(b.until) })
+	if i := slices.IndexFunc(all, func(a address) bool { return a.number == "" }); i >= 0 {
+		latest = all[i]
+	}
+	_, latestID := latest.ids()
+	for i := range all {
+		_, id := all[i].ids()
+		all[i].superseded = id != latestID
+	}
 }
 
 // Addresses implements engine.Movable. It returns the numbers of the connection's present and earlier versions.

@@ -68,7 +68,7 @@ func (a *account) chooseCandidate(ctx context.Context, outside *remote.Outside, 
 	for _, login := range a.Candidates {
 		trial := *a
 		trial.Username, trial.Password = login.Username, login.Password
-		if err = trial.verify(ctx, outside, p, true); err == nil {
+		if err = trial.verify(ctx, outside, p, true); hasLoggedIn(err) {
 			a.Username, a.Password = login.Username, login.Password
 			return nil
 		} else if !isInvalid(err) {

@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/tokengrove/grove/engine"
@@ -109,7 +110,7 @@ func (db *database) currentPassword(ctx context.Context) (string, error) {
 	}
 	err := db.withPassword(ctx, db.Next, "/next", func(x Database) error { return x.Ping(ctx) })
 	switch {
-	case err == nil:
+	case hasLoggedIn(err):
 		return db.Next, nil
 	case isInvalid(err):
 		return db.Password, nil
@@ -117,9 +118,12 @@ func (db *database) currentPassword(ctx context.Context) (string, error) {
 	return "", err // either password may be valid
 }
 
+// hasLoggedIn interprets the result of Ping.
+func hasLoggedIn(err error) bool { return err == nil || errors.Is(err, ErrReadOnly) }
+
 // verifiedPassword is like currentPassword, but also requires a new login with the result. A
 // refusal of the new password does not prove that the old one is valid: the server may refuse all
-// logins. Nor does a pooled connection, which outlives a change of the password.
+// logins. Nor does a replica, which may lag, or a pooled connection, which outlives a change of the password.
 func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	password, err := db.currentPassword(ctx)
 	if err != nil {

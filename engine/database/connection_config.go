@@ -128,7 +128,7 @@ func (d *backend) details(c *config, a *account) (map[string]any, error) {
 			d := json.NewDecoder(bytes.NewReader(text))
 			d.UseNumber()
 			if err := d.Decode(&x); err != nil {
-				return nil, fmt.Errorf("decoding the homeal value of field %s: %w", name, err)
+				return nil, fmt.Errorf("decoding the original value of field %s: %w", name, err)
 			}
 		}
 		if x, ok := redact(x); ok {
@@ -172,6 +172,13 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	if err != nil {
 		return nil, err
 	}
+	if err := a.checkSettings(rq.Outside, p); err != nil {
+		return nil, err
+	}
+	staticUsers, err := staticUsersOf(rq, name)
+	if err != nil {
+		return nil, err
+	}
 	verify := func() (err error) {
 		if replaced != nil {
 			if err := replaced.checkSuccessor(ctx, rq.Outside, p, c, a); err != nil {
@@ -183,15 +190,26 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 		} else {
 			err = a.verify(ctx, rq.Outside, p, !c.Unverified)
 		}
-		if c.MissingRights = nil; err == nil && !c.Unverified && !c.External {
-			c.MissingRights = a.missingRights(ctx, rq.Outside, p)
+		if !hasLoggedIn(err) {
+			return blameConnection(err)
 		}
-		return blameConnection(err)
+		if err != nil { // a connection may be prepared before a promotion
+			warnings = append(warnings, err.Error())
+		}
+		if c.MissingRights = nil; !c.Unverified && !c.External {
+			c.MissingRights = a.missingRights(ctx, rq.Outside, p, staticUsers)
+		}
+		return nil
 	}
 	// Verification has its own gate, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.
 	if err := rq.Outside.Call(ctx, gateOf(rq.Mount.UUID+"/"+name+"/config", name), verify); err != nil {
 		return nil, err
+	}
+	// A stored connection gets only warnings, so that it can follow its database.
+	if !exists && len(c.MissingRights) > 0 {
+		return nil, engine.Invalid("%s. Correct that, or skip this check with verify_connection=false",
+			strings.Join(c.MissingRights, ". "))
 	}
 	rs := &engine.Response{Warnings: append(warnings, c.MissingRights...), UsedAllFields: c.External}
 	moved := exists && before != a.databaseID(c)

@@ -35,6 +35,10 @@ type server struct {
 	opened, open int
 	dropped      []string // statements
 	dropTime     time.Duration
+
+	readOnly              bool
+	missingRights         []string
+	missingRotationRights map[string]string
 }
 
 func (s *server) Fields() engine.Group {
@@ -77,6 +81,8 @@ func (c *session) authenticated(f func() error) error {
 		return engine.Invalid("too many errors")
 	case c.passwords[c.name] != c.password:
 		return engine.Invalid("wrong password")
+	case c.readOnly:
+		return ErrReadOnly
 	}
 	if err := f(); err != nil {
 		return err

@@ -58,4 +58,5 @@
 // deletion would break tools that delete roles and connections first. Storing the connection in
 // each lease would not follow changes of the account's password. A revocation drops the user at
 // every address that the connection has had since the creation, until an operator forgets one.
+// The latest address must lead to a writable server. At the others, a replica only has to lack the user.
 package database

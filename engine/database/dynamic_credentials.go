@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,26 @@ func (u *dynamicUser) drop(ctx context.Context, x Database, creation []string) e
 		hosts.Names = accounts.Hosts(creation)
 	}
 	return accounts.DropAt(ctx, u.Username, hosts, u.Revocation)
+}
+
+// maxReplicaPause is the last pause of awaitReplica, which thus waits for about 2.5 seconds.
+const maxReplicaPause = 1280 * time.Millisecond
+
+// awaitReplica waits until a replica has received the drop that runs at another address at the same time.
+func (u *dynamicUser) awaitReplica(ctx context.Context, x Replicated) error {
+	for pause := 20 * time.Millisecond; ; pause *= 2 {
+		ended, err := x.EndAtReplica(ctx, u.Username)
+		if ended {
+			return nil
+		}
+		if pause > maxReplicaPause || ctx.Err() != nil {
+			return cmp.Or(err, engine.Unreachable("the database is read-only, and still has user %q", u.Username))
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // dropLocal removes the user at an address. Only the address that has created it must lead to its home.
@@ -231,6 +252,9 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 			err = user.dropLocal(ctx, at, local, forget)
 		} else {
 			err = user.drop(ctx, x, r.Creation)
+		}
+		if replica, ok := x.(Replicated); ok && at.superseded && errors.Is(err, ErrReadOnly) {
+			err = user.awaitReplica(ctx, replica)
 		}
 		if notice, ok := errors.AsType[Notice](err); ok {
 			mu.Lock()

@@ -63,7 +63,7 @@ var connectionSchema = engine.Schema{
 			{Name: "allowed_roles", Kind: engine.Strings,
 				Help: "Roles that may use this connection. A * allows all."},
 			{Name: "verify_connection", Kind: engine.Boolean, Default: "true",
-				Help: "Grove logs in to the database before it saves the connection."},
+				Help: "Grove logs in to the database and checks the account's rights before it saves the connection."},
 		}},
 		{Title: "Generated credentials", Advanced: true, Fields: []engine.Field{
 			{Name: "username_template", Kind: engine.Text, ReadAs: "connection_details.username_template",

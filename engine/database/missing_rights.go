@@ -2,13 +2,15 @@ package database
 
 import (
 	"context"
+	"math"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// missingRights asks a RightsChecker. The settings must have been verified.
-func (a *account) missingRights(ctx context.Context, outside *remote.Outside, p Plugin) []string {
+// missingRights asks a RightsChecker and a RotationChecker. The settings must have been verified.
+func (a *account) missingRights(ctx context.Context, outside *remote.Outside, p Plugin, staticUsers []string) (missing []string) {
 	c, err := a.connection(outside, p, a.Password)
 	if err != nil {
 		return nil
@@ -19,9 +21,30 @@ func (a *account) missingRights(ctx context.Context, outside *remote.Outside, p 
 	}
 	defer db.Close()
 	if checker, ok := db.(RightsChecker); ok {
-		return checker.MissingRights(ctx)
+		missing = checker.MissingRights(ctx)
 	}
-	return nil
+	if checker, ok := db.(RotationChecker); ok {
+		for _, name := range staticUsers {
+			if text := checker.MissingRotationRight(ctx, name); text != "" {
+				missing = append(missing, text)
+			}
+		}
+	}
+	return missing
+}
+
+// staticUsersOf returns the users whose passwords a connection rotates with the built-in statements.
+func staticUsersOf(rq *engine.Request, connection string) (users []string, err error) {
+	for _, name := range rq.Storage.Names(staticPrefix, "", math.MaxInt) {
+		s := &staticRole{}
+		if err := peek(rq, staticPrefix+name, s); err != nil {
+			return nil, err
+		}
+		if s.DB == connection && len(DecodeStatements(s.Rotation, nil)) == 0 {
+			users = append(users, s.Username)
+		}
+	}
+	return users, nil
 }
 
 // MissingRights visits what the account of each connection of a mount lacked when the connection was written.

@@ -27,6 +27,13 @@ type LongUsernames interface {
 	MaxUsernameLength() int
 }
 
+// SettingsChecker is implemented by a Plugin that refuses more in a written connection than in a stored one, which
+// must keep working.
+type SettingsChecker interface {
+	// CheckSettings reports contradictory settings with engine.Invalid.
+	CheckSettings(c *Connection) error
+}
+
 // DefaultConnections is the default of the field "max_open_connections". If a Plugin has that field, it also
 // limits the concurrent revocations.
 const DefaultConnections = 4
@@ -46,7 +53,7 @@ type Connection struct {
 // if it refuses. Errors never contain passwords.
 type Database interface {
 	Users
-	// Ping checks that the account can log in.
+	// Ping checks that the account can log in. ErrReadOnly implies that it can.
 	Ping(ctx context.Context) error
 	// Close releases the connections. No other method is called during or after Close.
 	Close() error
@@ -87,6 +94,17 @@ type Identified interface {
 	Instance(ctx context.Context) string
 }
 
+// Replicated is implemented by a Database whose servers replicate users. Its other methods change nothing at a
+// read-only server, and fail with ErrReadOnly if they reach no other.
+type Replicated interface {
+	// EndAtReplica ends the sessions of a user at a server that may be read-only, and writes nothing. It reports
+	// whether the user has neither a login nor a session there.
+	EndAtReplica(ctx context.Context, name string) (ended bool, err error)
+}
+
+// ErrReadOnly reports that the account has logged in, but only at read-only servers.
+var ErrReadOnly = engine.Unreachable("the database is read-only: connection_url must lead to the primary")
+
 // LocalUsers is implemented by a Database whose servers do not replicate users. After a failover, the server
 // at the address lacks a user that still logs in at its home.
 type LocalUsers interface {
@@ -117,6 +135,12 @@ type RightsChecker interface {
 	// MissingRights has one sentence for each right that revocations need and the account lacks. It leaves
 	// out what it cannot find out.
 	MissingRights(ctx context.Context) []string
+}
+
+// RotationChecker is implemented by a Database whose account needs a right for each static user.
+type RotationChecker interface {
+	// MissingRotationRight is like MissingRights for the built-in rotation of one user. It returns "" for none.
+	MissingRotationRight(ctx context.Context, name string) string
 }
 
 // Notice is the result of a Drop that ends the lease, but leaves something to an operator. It names the user.

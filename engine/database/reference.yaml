@@ -18,7 +18,8 @@ routes:
         [registered plugin](../plugins.md#database-plugins), which gets all other parameters as they are sent.
       plugin_version: The version of a registered plugin. A write without it keeps the present one.
     errors:
-      400: The database is unreachable or refuses the account, or a parameter belongs to another plugin.
+      400: The database is unreachable or refuses the account, the account of a new connection lacks a right that
+        revocations need, a setting would bypass `tls_ca`, or a parameter belongs to another plugin.
     example:
       plugin_name: postgresql-database-plugin
       connection_url: "postgresql://{{username}}:{{password}}@db.example.com:5432/postgres?sslmode=verify-full"

@@ -117,6 +117,19 @@ func (a *account) connection(outside *remote.Outside, p Plugin, password string)
 	return c, err
 }
 
+// checkSettings asks a SettingsChecker.
+func (a *account) checkSettings(outside *remote.Outside, p Plugin) error {
+	checker, ok := p.(SettingsChecker)
+	if !ok {
+		return nil
+	}
+	c, err := a.connection(outside, p, a.Password)
+	if err != nil {
+		return err
+	}
+	return checker.CheckSettings(c)
+}
+
 // verify checks that the plugin accepts the settings and, if ping is set, that a login succeeds.
 func (a *account) verify(ctx context.Context, outside *remote.Outside, p Plugin, ping bool) error {
 	c, err := a.connection(outside, p, a.Password)

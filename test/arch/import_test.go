@@ -168,8 +168,8 @@ var libraries = map[string][]string{
 	"github.com/coreos/go-oidc": {"engine/jwt"},
 	// Exchange of codes.
 	"golang.org/x/oauth2": {"engine/jwt"},
-	// How often keys are fetched and errors are logged, and the rates of a team's connections.
-	"golang.org/x/time": {"cluster", "engine/jwt", "engine/plugin", "engine/remote", "cmd/grove/internal/tracing"},
+	// How often keys are fetched and errors are logged, and the rates of connections.
+	"golang.org/x/time": {"cluster", "engine/database/internal/writable", "engine/jwt", "engine/plugin", "engine/remote", "cmd/grove/internal/tracing"},
 	// Bounded caches.
 	"github.com/hashicorp/golang-lru": {"engine/cert", "engine/jwt", "engine/ldap", "engine/internal"},
 	// AES key wrap with padding, for the import of transit keys.

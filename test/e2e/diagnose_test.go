@@ -185,10 +185,13 @@ func TestMemberStartsWithAnIgnoredRestrictionAndDiagnoseNamesIt(t *testing.T) {
 func TestDiagnoseRepeatsAMissingRight(t *testing.T) {
 	t.Parallel()
 	db := testservices.NewPostgreSQL(t)
-	db.Exec("CREATE ROLE weak LOGIN PASSWORD 'pw'")
+	db.Exec("CREATE ROLE weak LOGIN CREATEROLE PASSWORD 'pw'")
 	o := newOperator(start(t, 1))
 	o.Write("sys/mounts/db", map[string]any{"type": "database"})
-	r := o.Write("db/config/main", map[string]any{"plugin_name": "postgresql-database-plugin", "connection_url": db.URL("weak", "pw")})
+	connection := map[string]any{"plugin_name": "postgresql-database-plugin", "connection_url": db.URL("weak", "pw")}
+	o.Write("db/config/main", connection)
+	db.Exec("ALTER ROLE weak NOCREATEROLE")
+	r := o.Write("db/config/main", connection)
 	if !strings.Contains(r.Raw, "it needs CREATEROLE") {
 		t.Errorf("got %s, want a warning that names CREATEROLE", r.Raw)
 	}

@@ -24,7 +24,7 @@ var errColumn = errors.New("the server's answer to a query is malformed or too l
 
 // column returns the values of an expression in the rows of a table that have the given user, or its one value if
 // no table is named.
-func (s *server) column(ctx context.Context, c *sql.Conn, expression, table, user string) (all []string, err error) {
+func (s *server) column(ctx context.Context, c *sql.Conn, expression, table, user string) ([]string, error) {
 	from, args := "", []any(nil)
 	if table != "" {
 		from, args = " FROM "+table+" WHERE User = ?", []any{user}
@@ -32,7 +32,12 @@ func (s *server) column(ctx context.Context, c *sql.Conn, expression, table, use
 	if s.confined {
 		return signaledColumn(ctx, c, expression, strings.Replace(from, "?", fmt.Sprintf("X'%x'", user), 1))
 	}
-	rows, err := c.QueryContext(ctx, "SELECT "+expression+from, args...)
+	return queryColumn(ctx, c, "SELECT "+expression+from, args...)
+}
+
+// queryColumn reads a result set, so it must not be used with a team's server.
+func queryColumn(ctx context.Context, c *sql.Conn, query string, args ...any) (all []string, err error) {
+	rows, err := c.QueryContext(ctx, query, args...)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/remote"
 )
 
@@ -26,31 +27,54 @@ func (c timedConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	return c.Connector.Connect(ctx)
 }
 
-// withConn calls work with a connection.
-//
-// After a switchover behind one address, pooled connections stay at the old server, which is read-only
-// and lacks the later users. withConn closes them, until it has a writable connection or a new one.
+// withConn calls work with a connection to a writable server, or fails with database.ErrReadOnly.
 func (s *server) withConn(ctx context.Context, work func(context.Context, *sql.Conn) error) error {
-	for pooled := s.db.Stats().OpenConnections; ; pooled-- {
-		c, err := s.db.Conn(ctx)
-		if err != nil {
-			return connectionError(ctx, err)
+	pooled := s.db.Stats().OpenConnections
+	for tried := 1; ; tried++ {
+		searches := false
+		err := s.withAnyConn(ctx, func(ctx context.Context, c *sql.Conn) error {
+			err := checkWritable(ctx, c)
+			if err == nil {
+				return work(ctx, c)
+			}
+			if errors.Is(err, database.ErrReadOnly) {
+				searches = s.search.Continues(tried, pooled)
+			} else {
+				searches = tried <= pooled // the server may have closed a pooled connection
+			}
+			if searches {
+				discard(c)
+			}
+			return err
+		})
+		if !searches {
+			return err
 		}
-		if pooled == 0 || s.isWritable(ctx, c) {
-			defer c.Close()
-			return work(ctx, c)
-		}
-		discard(c)
 	}
 }
 
-// isWritable is false for a broken connection too. A server that does not tell counts as writable.
-func (s *server) isWritable(ctx context.Context, c *sql.Conn) bool {
-	off, err := s.column(ctx, c, "CONCAT(@@read_only, @@innodb_read_only) IN ('00', 'OFF0', 'OFFOFF')", "", "")
-	if isRefusal(err) || errors.Is(err, errColumn) {
-		return c.PingContext(ctx) == nil // the refusal may be the last word of a server that has closed the connection
+// withAnyConn calls work with a connection to a server that may be read-only.
+func (s *server) withAnyConn(ctx context.Context, work func(context.Context, *sql.Conn) error) error {
+	c, err := s.db.Conn(ctx)
+	if err != nil {
+		return connectionError(ctx, err)
 	}
-	return slices.Contains(off, "1")
+	defer c.Close()
+	return work(ctx, c)
+}
+
+// checkWritable fails with database.ErrReadOnly at a read-only server. That server would let an administrator write,
+// and its replication could stop. The answer is an error code, which needs one round trip and no result set.
+func checkWritable(ctx context.Context, c *sql.Conn) error {
+	_, err := c.ExecContext(ctx, `SET @grove = IF(CONCAT(@@read_only, @@innodb_read_only) IN ('00', 'OFF0', 'OFFOFF'),
+		1, (SELECT 1 UNION SELECT 2))`)
+	switch {
+	case err == nil:
+		return nil
+	case hasCode(err, tooManyRows):
+		return database.ErrReadOnly
+	}
+	return connectionError(ctx, err)
 }
 
 // discard closes a connection instead of returning it to the pool.

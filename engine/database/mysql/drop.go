@@ -78,6 +78,7 @@ func (s *server) DropAt(ctx context.Context, name string, hosts database.Hosts, 
 	}
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		r.conn = c
+		defer r.release()
 		run := func() error { return r.run(ctx, statements) }
 		if err := s.withUserLock(ctx, c, name, "0", run); !errors.Is(err, errUserLocked) {
 			return err
@@ -88,13 +89,53 @@ func (s *server) DropAt(ctx context.Context, name string, hosts database.Hosts, 
 	})
 }
 
+// EndAtReplica implements database.Replicated.
+func (s *server) EndAtReplica(ctx context.Context, name string) (ended bool, err error) {
+	err = s.withAnyConn(ctx, func(ctx context.Context, c *sql.Conn) error {
+		r := &revocation{server: s, conn: c, name: name}
+		defer r.release()
+		locked, err := r.isLockedOut(ctx)
+		err = cmp.Or(r.endSessions(ctx), err) // in this order, no login can follow the last look at the sessions
+		ended = locked && err == nil
+		return err
+	})
+	return ended, err
+}
+
 // revocation is one attempt to drop a user.
 type revocation struct {
-	server   *server
-	conn     *sql.Conn
-	name     string
-	fallback []string // the hosts to try without a list of the accounts
-	proven   bool     // the hosts that were tried are those of the user
+	server     *server
+	conn       *sql.Conn
+	name       string
+	fallback   []string // the hosts to try without a list of the accounts
+	proven     bool     // the hosts that were tried are those of the user
+	lacksRight bool
+}
+
+// release closes a connection that lacks a right, because only new connections get a global privilege that is granted.
+func (r *revocation) release() {
+	if r.lacksRight {
+		discard(r.conn)
+	}
+}
+
+// isLockedOut reports whether the user has no account, or only locked ones.
+func (r *revocation) isLockedOut(ctx context.Context) (bool, error) {
+	hosts, err := r.server.column(ctx, r.conn, "Host", "mysql.user", r.name)
+	switch {
+	case isRefusal(err):
+		return false, engine.Invalid("the database is read-only, and may have user %q: "+
+			"grant SELECT ON mysql.user to Grove's account", r.name)
+	case err != nil:
+		return false, connectionError(ctx, err)
+	case len(hosts) == 0:
+		return true, nil
+	}
+	locked, err := r.server.column(ctx, r.conn, "account_locked = 'Y'", "mysql.user", r.name)
+	if isRefusal(err) { // MariaDB has no such column
+		locked, err = r.server.column(ctx, r.conn, `Priv REGEXP '"account_locked": *true'`, "mysql.global_priv", r.name)
+	}
+	return err == nil && !slices.Contains(locked, "0"), nil
 }
 
 const lockOut = "ALTER USER %s ACCOUNT LOCK"
@@ -109,7 +150,7 @@ func (r *revocation) run(ctx context.Context, statements []string) error {
 	r.endAccess(ctx)
 	cleanupErr := r.cleanUp(ctx, statements)
 	stays, lockErr := r.forEachAccount(ctx, lockOut)
-	switch err := cmp.Or(cleanupErr, lockErr, r.endSessions(ctx)); {
+	switch err := cmp.Or(cleanupErr, lockErr, r.endSessions(ctx), checkWritable(ctx, r.conn)); {
 	case err != nil:
 		return err
 	case !r.proven:
@@ -134,9 +175,8 @@ func (r *revocation) cleanUp(ctx context.Context, statements []string) error {
 	}
 	defer r.conn.ExecContext(ctx, "SET lock_wait_timeout = "+lockWait) // a failure leaves the shorter wait
 	return r.exec(ctx, statements, func(err error) bool {
-		left, listed := r.server.hosts(ctx, r.conn, r.name)
-		isReplica := listed && hasCode(err, readOnly) // such as the old server after a move
-		return len(left) == 0 && (isMissing(err) || isReplica)
+		left, _ := r.server.hosts(ctx, r.conn, r.name)
+		return len(left) == 0 && isMissing(err)
 	})
 }
 
@@ -163,10 +203,17 @@ func (r *revocation) exec(ctx context.Context, statements []string, ignore func(
 	return execStatements(ctx, r.conn, statements, map[string]string{"name": r.name, "username": r.name}, ignore)
 }
 
-// endSessions kills the sessions of the user. Without the privilege PROCESS, the server lists none.
+// endSessions kills the sessions of the user.
 func (r *revocation) endSessions(ctx context.Context) (failure error) {
+	switch err := probeProcess(ctx, r.conn); {
+	case hasCode(err, privilegeMissing):
+		r.lacksRight = true
+		return engine.Invalid("user %q may keep a session, which Grove cannot see: grant PROCESS to Grove's account", r.name)
+	case err != nil:
+		return connectionError(ctx, err)
+	}
 	ids, err := r.server.column(ctx, r.conn, "ID", "information_schema.PROCESSLIST", r.name)
-	if err != nil && !isRefusal(err) {
+	if err != nil {
 		return connectionError(ctx, err)
 	}
 	for _, text := range ids {
@@ -177,6 +224,7 @@ func (r *revocation) endSessions(ctx context.Context) (failure error) {
 		switch _, err := r.conn.ExecContext(ctx, fmt.Sprintf("KILL %d", id)); {
 		case err == nil || hasCode(err, unknownSession):
 		case isRefusal(err):
+			r.lacksRight = true
 			failure = engine.Invalid("user %q keeps session %d: end it, or grant CONNECTION ADMIN to Grove's account", r.name, id)
 		default:
 			return connectionError(ctx, err)

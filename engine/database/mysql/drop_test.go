@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -59,7 +60,7 @@ func testHolderOfTheLockIsDropped(t *testing.T, k *databasetest.Kind, db databas
 
 func testEvidence(t *testing.T, k *databasetest.Kind, root session) {
 	ctx, u := t.Context(), databasetest.User("pat")
-	db := openAs(t, k, root, "blind", "CREATE USER")
+	db := openAs(t, k, root, "blind", "CREATE USER, PROCESS")
 	must(t, db.Create(ctx, u, []string{createLocal}))
 	for _, statements := range [][]string{nil, {"DROP USER '{{name}}'@'%'"}, {"DROP USER IF EXISTS '{{name}}'"}} {
 		databasetest.Refused(t, db.Drop(ctx, u.Name, statements), fsm.Invalid, "SELECT ON mysql.user")
@@ -80,12 +81,61 @@ func testEvidence(t *testing.T, k *databasetest.Kind, root session) {
 	must(t, open.do("DO 1"))
 
 	complete := openAs(t, k, root, "complete", "CREATE USER, SELECT, PROCESS, CONNECTION ADMIN")
-	for account, want := range map[*server]int{db: 3, watcher: 1, complete: 0} {
+	for account, want := range map[*server]int{db: 2, watcher: 1, complete: 0} {
 		for _, account.confined = range []bool{false, true} {
 			if got := account.MissingRights(ctx); len(got) != want {
 				t.Errorf("%s: got the missing rights %q, want %d", account.account, got, want)
 			}
 		}
+	}
+}
+
+func testGuide(t *testing.T, k *databasetest.Kind, root session) {
+	guide, err := os.ReadFile("../../../docs/leases.md")
+	must(t, err)
+	_, grants, _ := strings.Cut(string(guide), "```mysql\n")
+	grants, _, _ = strings.Cut(grants, "\n```")
+	db := openAs(t, k, root, "guided", "USAGE")
+	for grant := range strings.Lines(strings.ReplaceAll(grants, "grove", "guided")) {
+		must(t, root.do(grant))
+	}
+	u := databasetest.User("reader")
+	must(t, db.Create(t.Context(), u, []string{strings.ReplaceAll(create, "*.*", "billing.*")}))
+	open, err := login(t, k.At, u.Name, u.Password)
+	must(t, err)
+	must(t, db.Drop(t.Context(), u.Name, nil))
+	if got := db.MissingRights(t.Context()); got != nil || open.do("DO 1") == nil {
+		t.Errorf("got the missing rights %q, want none, and no session", got)
+	}
+}
+
+// testHiddenSessions uses an account whose privileges come from a role.
+func testHiddenSessions(t *testing.T, k *databasetest.Kind, root session) {
+	ctx, u := t.Context(), databasetest.User("hidden")
+	db := openAs(t, k, root, "member", "USAGE")
+	for _, statement := range []string{
+		"CREATE ROLE keepers", "GRANT CREATE USER, SELECT ON *.* TO keepers", "GRANT keepers TO member",
+		"SET DEFAULT ROLE keepers FOR member",
+	} {
+		must(t, root.do(statement))
+	}
+	if got := strings.Join(db.MissingRights(ctx), ";"); !strings.Contains(got, "PROCESS") ||
+		!strings.Contains(got, "CONNECTION ADMIN") || strings.Contains(got, "CREATE USER") {
+		t.Errorf("got the missing rights %q, want PROCESS and CONNECTION ADMIN", got)
+	}
+	must(t, db.Create(ctx, u, []string{createLocal}))
+	open, err := login(t, k.At, u.Name, u.Password)
+	must(t, err)
+	for _, db.confined = range []bool{true, false} {
+		databasetest.Refused(t, db.Drop(ctx, u.Name, nil), fsm.Invalid, "grant PROCESS")
+	}
+	if _, err := login(t, k.At, u.Name, u.Password); err == nil {
+		t.Error("a session that cannot be seen keeps the login of its user")
+	}
+	must(t, root.do("GRANT PROCESS, CONNECTION ADMIN ON *.* TO keepers"))
+	must(t, db.Drop(ctx, u.Name, nil))
+	if got := db.MissingRights(ctx); got != nil || open.do("DO 1") == nil {
+		t.Errorf("got the missing rights %q, want none, and no session", got)
 	}
 }
 
@@ -125,12 +175,11 @@ func testConnections(t *testing.T, k *databasetest.Kind, root session) {
 	}
 	before := number("CONNECTION_ID()")
 	must(t, root.do("SET GLOBAL read_only = 1"))
-	defer func() { must(t, root.do("SET GLOBAL read_only = 0")) }()
+	databasetest.Refused(t, db.Ping(t.Context()), fsm.Unavailable, "read-only")
+	must(t, root.do("SET GLOBAL read_only = 0"))
 	if number("CONNECTION_ID()") == before {
-		t.Error("a pooled connection is used at a server that has turned read-only")
+		t.Error("a pooled connection has stayed at a server that was read-only")
 	}
-	must(t, root.do("GRANT SELECT ON mysql.user TO mover"))
-	must(t, db.Drop(t.Context(), "nobody", []string{"DROP USER '{{name}}'"}))
 }
 
 func TestHostsOfCreation(t *testing.T) {

@@ -22,8 +22,10 @@ var missingUserCodes = []uint16{1396, 1269, 1141, 1470}
 var transientCodes = []uint16{1040, 1203, 1226, 1129, 1053, 3032, readOnly, 1205, 1213}
 
 const (
-	unknownSession = 1094 // KILL names a session that has ended
-	readOnly       = 1290
+	unknownSession   = 1094 // KILL names a session that has ended
+	privilegeMissing = 1227
+	tooManyRows      = 1242 // of a subquery
+	readOnly         = 1290
 )
 
 // isMissing reports whether a statement failed because its user does not exist.

@@ -4,6 +4,8 @@
 // keep the sessions open with all privileges granted on *.*. A user has one account for each host,
 // and the server answers "no such user" for a wrong host; see DropAt for what counts as success.
 //
+// Each statement follows a check that the server of its connection is writable.
+//
 // The server cannot request local files. Each call ends at its deadline, and its statements wait
 // only seconds for locks. Errors never contain passwords. Values with quotes or backslashes
 // are refused, because escaping depends on the server's sql_mode.
@@ -21,7 +23,9 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/database/internal/authority"
 	"github.com/tokengrove/grove/engine/database/internal/cleanup"
+	"github.com/tokengrove/grove/engine/database/internal/writable"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
@@ -60,7 +64,7 @@ func (plugin) Fields() engine.Group {
 		{Name: "tls_server_name", Kind: engine.Text,
 			Help: "Name in the certificate of the server."},
 		{Name: "tls_skip_verify", Kind: engine.Boolean,
-			Help: "Accepts any server certificate, which exposes passwords to attackers."},
+			Help: "Accepts any server certificate, which exposes passwords to attackers. Refused beside tls_ca."},
 	}}
 }
 
@@ -92,7 +96,26 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	db.SetMaxIdleConns(idle)
 	db.SetConnMaxLifetime(c.Seconds("max_connection_lifetime"))
 	db.SetConnMaxIdleTime(maxIdleTime)
-	return &server{db: db, account: conf.User, confined: !c.Outside.AllowsAmbient(), cleanups: cleanup.NewSlots(open)}, nil
+	return &server{
+		db: db, account: conf.User, confined: !c.Outside.AllowsAmbient(),
+		search: writable.NewSearch(), cleanups: cleanup.NewSlots(open),
+	}, nil
+}
+
+// CheckSettings implements database.SettingsChecker. A stored connection with these settings checks its authority.
+func (plugin) CheckSettings(c *database.Connection) error {
+	conf, err := driver.ParseDSN(c.Text("connection_url"))
+	switch {
+	case err != nil || c.Text("tls_ca") == "":
+		return nil // Open reports a wrong syntax
+	case conf.AllowFallbackToPlaintext:
+		return engine.Invalid("tls=preferred and allowFallbackToPlaintext would not check the server against tls_ca: " +
+			"remove them from connection_url")
+	case c.Boolean("tls_skip_verify"):
+		return engine.Invalid("tls_skip_verify would not check the server against tls_ca: set it to false, " +
+			"and set tls_server_name if the certificate has another name")
+	}
+	return nil
 }
 
 // errURL replaces the driver's error, which may contain a password.
@@ -133,6 +156,9 @@ func configure(c *database.Connection) (*driver.Config, error) {
 		c.Boolean("tls_skip_verify") {
 		conf.TLS, err = configureTLS(c.Values)
 	}
+	if c.Text("tls_ca") != "" {
+		conf.AllowFallbackToPlaintext = false
+	}
 	if err == nil && !c.Outside.AllowsAmbient() {
 		err = useRelay(conf)
 	}
@@ -149,6 +175,7 @@ func configureTLS(v engine.Values) (*tls.Config, error) {
 		if !conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(ca)) {
 			return nil, engine.Invalid("tls_ca has no certificate: want PEM format")
 		}
+		authority.Require(conf)
 	}
 	if both := []byte(v.Text("tls_certificate_key")); len(both) > 0 {
 		both = pemfile.Normalize(string(both))

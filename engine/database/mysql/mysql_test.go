@@ -96,6 +96,8 @@ func TestMariaDB(t *testing.T) {
 	t.Run("access ends first", func(t *testing.T) { testAccessEndsFirst(t, k, db) })
 	t.Run("holder of the lock", func(t *testing.T) { testHolderOfTheLockIsDropped(t, k, db) })
 	t.Run("evidence", func(t *testing.T) { testEvidence(t, k, root) })
+	t.Run("hidden sessions", func(t *testing.T) { testHiddenSessions(t, k, root) })
+	t.Run("grants of the guide", func(t *testing.T) { testGuide(t, k, root) })
 	t.Run("order", func(t *testing.T) { testDropWaitsForCreation(t, db, root) })
 	t.Run("connections", func(t *testing.T) { testConnections(t, k, root) })
 	t.Run("TLS", func(t *testing.T) { testTLS(t, at, nil) })
@@ -218,11 +220,10 @@ func testHosts(t *testing.T, at *testservices.Database, db database.Database, ro
 	must(t, err)
 }
 
-// testMinimalPrivileges uses an account that can create users, but cannot read mysql.user or kill
-// sessions.
+// testMinimalPrivileges uses an account that cannot read mysql.user.
 func testMinimalPrivileges(t *testing.T, k *databasetest.Kind, root session) {
 	must(t, root.do("CREATE USER 'low'@'%' IDENTIFIED BY 'low-pw'"))
-	must(t, root.do("GRANT CREATE USER ON *.* TO 'low'@'%' WITH GRANT OPTION"))
+	must(t, root.do("GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO 'low'@'%' WITH GRANT OPTION"))
 	must(t, root.do("GRANT SELECT ON app.* TO 'low'@'%' WITH GRANT OPTION"))
 	db, err := New().Open(&database.Connection{Username: "low", Password: "low-pw", Values: values(k.At.Host, k.At.Port)})
 	must(t, err)
@@ -243,17 +244,20 @@ func testMinimalPrivileges(t *testing.T, k *databasetest.Kind, root session) {
 }
 
 func testTLS(t *testing.T, at *testservices.Database, outside *remote.Outside) {
+	foreign := testservices.NewAuthority(t, "foreign", time.Now())
 	for name, c := range map[string]struct {
 		values engine.Values
 		fails  string
 	}{
-		"trusted":      {engine.Values{"tls_ca": at.CA}, ""},
-		"by name":      {engine.Values{"tls_ca": at.CA, "tls_server_name": "db.example"}, ""},
-		"unverified":   {engine.Values{"tls_skip_verify": true}, ""},
-		"wrong name":   {engine.Values{"tls_ca": at.CA, "tls_server_name": "elsewhere.test"}, "certificate that is not trusted"},
-		"not trusted":  {engine.Values{"tls_server_name": "db.example"}, "certificate that is not trusted"},
-		"no authority": {engine.Values{"tls_ca": "x"}, "tls_ca has no certificate"},
-		"no key":       {engine.Values{"tls_certificate_key": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE"}))}, "want a certificate and its private key"},
+		"trusted":              {engine.Values{"tls_ca": at.CA}, ""},
+		"by name":              {engine.Values{"tls_ca": at.CA, "tls_server_name": "db.example"}, ""},
+		"unverified":           {engine.Values{"tls_skip_verify": true}, ""},
+		"wrong name":           {engine.Values{"tls_ca": at.CA, "tls_server_name": "elsewhere.test"}, "certificate that is not trusted"},
+		"not trusted":          {engine.Values{"tls_server_name": "db.example"}, "certificate that is not trusted"},
+		"stored skip":          {engine.Values{"tls_ca": at.CA, "tls_skip_verify": true, "tls_server_name": "elsewhere.test"}, ""},
+		"stored skip, foreign": {engine.Values{"tls_ca": foreign.PEM(), "tls_skip_verify": true}, "certificate that is not trusted"},
+		"no authority":         {engine.Values{"tls_ca": "x"}, "tls_ca has no certificate"},
+		"no key":               {engine.Values{"tls_certificate_key": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE"}))}, "want a certificate and its private key"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			maps.Copy(c.values, values(at.Host, at.Port))
@@ -330,6 +334,23 @@ func TestConfiguration(t *testing.T) {
 	}
 	if conf.AllowAllFiles || conf.MultiStatements {
 		t.Error("allowAllFiles or multiStatements is enabled")
+	}
+}
+
+func TestAuthorityAllowsNoPlainText(t *testing.T) {
+	ca := testservices.NewAuthority(t, "own", time.Now()).PEM()
+	for _, v := range []engine.Values{
+		{"connection_url": "u@tcp(h)/?tls=preferred", "tls_ca": ca},
+		{"connection_url": "u@tcp(h)/?allowFallbackToPlaintext=true", "tls_ca": ca},
+		{"connection_url": "u@tcp(h)/", "tls_ca": ca, "tls_skip_verify": true},
+	} {
+		c := &database.Connection{Values: v}
+		databasetest.Refused(t, plugin{}.CheckSettings(c), fsm.Invalid, "against tls_ca")
+		conf, err := configure(c)
+		must(t, err)
+		if conf.AllowFallbackToPlaintext {
+			t.Errorf("the stored %s falls back to plain text", v["connection_url"])
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/database/internal/cleanup"
+	"github.com/tokengrove/grove/engine/database/internal/writable"
 )
 
 // server implements database.Database.
@@ -16,6 +17,7 @@ type server struct {
 	db       *sql.DB
 	account  string // the engine's username
 	confined bool   // the server belongs to a namespace
+	search   *writable.Search
 	cleanups *cleanup.Slots
 }
 
@@ -24,12 +26,7 @@ func (s *server) Close() error { return s.db.Close() }
 
 // Ping implements database.Database.
 func (s *server) Ping(ctx context.Context) error {
-	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
-		if err := c.PingContext(ctx); err != nil {
-			return connectionError(ctx, err)
-		}
-		return nil
-	})
+	return s.withConn(ctx, func(context.Context, *sql.Conn) error { return nil })
 }
 
 // Create implements database.Database. MySQL users do not expire: they can log in until their lease
@@ -85,7 +82,7 @@ func decode(statements []string) []string {
 }
 
 // execStatements runs statements in one transaction, though some commit implicitly. It skips errors
-// for which ignore returns true.
+// for which ignore returns true. It stops if the server turns read-only meanwhile.
 func execStatements(
 	ctx context.Context, c *sql.Conn, statements []string, values map[string]string, ignore func(error) bool,
 ) error {
@@ -103,10 +100,18 @@ func execStatements(
 		return connectionError(ctx, err)
 	}
 	for i, text := range database.Fill(statements, values) {
+		if err := checkWritable(ctx, c); err != nil {
+			rollBack(ctx, c)
+			return err
+		}
 		if _, err := c.ExecContext(ctx, text); err != nil && (ignore == nil || !ignore(err)) {
 			rollBack(ctx, c)
 			return statementError(ctx, err, i+1, values["password"])
 		}
+	}
+	if err := checkWritable(ctx, c); err != nil {
+		rollBack(ctx, c)
+		return err
 	}
 	if _, err := c.ExecContext(ctx, "COMMIT"); err != nil {
 		rollBack(ctx, c)

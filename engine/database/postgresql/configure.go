@@ -2,10 +2,7 @@ package postgresql
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -14,7 +11,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/remote"
-	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // These values replace the placeholders while the URL is parsed, so that the real credentials need
@@ -25,13 +21,16 @@ const usernameMarker, passwordMarker = "grove-username", "grove-password"
 // certificates are renewed while the pool is open.
 func configure(c *database.Connection) (*pgxpool.Config, error) {
 	conf, err := readSettings(c)
-	if err != nil || !c.Outside.AllowsAmbient() {
-		return conf, err
+	if err != nil {
+		return nil, err
 	}
-	conf.BeforeConnect = func(_ context.Context, conn *pgx.ConnConfig) error {
-		if present, err := readSettings(c); err == nil { // a file may be in the middle of its replacement
-			*conn = *present.ConnConfig
+	conf.BeforeConnect = func(ctx context.Context, conn *pgx.ConnConfig) error {
+		if c.Outside.AllowsAmbient() {
+			if present, err := readSettings(c); err == nil { // a file may be in the middle of its replacement
+				*conn = *present.ConnConfig
+			}
 		}
+		rotateHosts(ctx, &conn.Config)
 		return nil
 	}
 	return conf, nil
@@ -59,6 +58,7 @@ func readSettings(c *database.Connection) (*pgxpool.Config, error) {
 	conn.ConnectTimeout = connectTimeout(conn).Duration()
 	conn.DialFunc = c.Outside.Dialer(remote.DialOptions{CountAnswers: true})
 	conn.LookupFunc = c.Outside.LookupHost
+	conn.ValidateConnect = nil // target_session_attrs; see rotateHosts
 	if conn.User == usernameMarker {
 		conn.User = c.Username
 	}
@@ -69,7 +69,7 @@ func readSettings(c *database.Connection) (*pgxpool.Config, error) {
 		conn.RuntimeParams["application_name"] = "grove"
 	}
 	configureLimits(conf, c)
-	return conf, configureTLS(conf, c)
+	return conf, configureTLS(&conn.Config, c)
 }
 
 // connectTimeout returns the time for each host of the URL.
@@ -109,67 +109,4 @@ func configureLimits(conf *pgxpool.Config, c *database.Connection) {
 	if life := c.Seconds("max_connection_lifetime"); life > 0 {
 		conf.MaxConnLifetime = life
 	}
-}
-
-// configureTLS adds the CAs and the client certificate to the TLS settings from the URL's sslmode.
-func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
-	ca, cert, key := c.Text("tls_ca"), c.Text("tls_certificate"), c.Text("private_key")
-	if ca == "" && cert == "" && key == "" {
-		return nil
-	}
-	pool := x509.NewCertPool()
-	if ca != "" && !pool.AppendCertsFromPEM(pemfile.Normalize(ca)) {
-		return engine.Invalid("tls_ca has no certificate: want PEM format")
-	}
-	var clientCerts []tls.Certificate
-	if cert != "" || key != "" {
-		pair, err := tls.X509KeyPair(pemfile.Normalize(cert), pemfile.Normalize(key))
-		if err != nil {
-			return engine.Invalid("tls_certificate and private_key: %v", err)
-		}
-		clientCerts = []tls.Certificate{pair}
-	}
-	configs := tlsConfigs(conf)
-	requiresTLS := len(configs) == 1+len(conf.ConnConfig.Fallbacks)
-	for _, t := range configs {
-		if ca != "" {
-			t.RootCAs = pool
-		}
-		// As in libpq, sslmode=require with a CA means verify-ca. With prefer, a refusal would lead to plain text.
-		if ca != "" && requiresTLS && t.InsecureSkipVerify {
-			t.VerifyPeerCertificate, t.VerifyConnection = nil, verifyAuthority(pool)
-		}
-		if clientCerts != nil {
-			t.Certificates = clientCerts
-		}
-	}
-	if len(configs) == 0 {
-		return engine.Invalid("tls_ca, tls_certificate and private_key need TLS: " +
-			"sslmode=verify-full in connection_url, for example")
-	}
-	return nil
-}
-
-// verifyAuthority returns a check that one of roots has certified the server, under any name.
-func verifyAuthority(roots *x509.CertPool) func(tls.ConnectionState) error {
-	return func(state tls.ConnectionState) error {
-		chain := state.PeerCertificates // never empty for a client
-		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, cert := range chain[1:] {
-			options.Intermediates.AddCert(cert)
-		}
-		if _, err := chain[0].Verify(options); err != nil {
-			return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
-		}
-		return nil
-	}
-}
-
-// tlsConfigs returns the TLS settings of the primary host and of each fallback that uses TLS.
-func tlsConfigs(conf *pgxpool.Config) []*tls.Config {
-	configs := []*tls.Config{conf.ConnConfig.TLSConfig}
-	for _, f := range conf.ConnConfig.Fallbacks {
-		configs = append(configs, f.TLSConfig)
-	}
-	return slices.DeleteFunc(configs, func(t *tls.Config) bool { return t == nil })
 }

@@ -37,23 +37,39 @@ func forServers(c *x509.Certificate) {
 	c.DNSNames, c.ExtKeyUsage = []string{"db.example"}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 }
 
-func TestCAIsVerifiedWhereTLSIsRequired(t *testing.T) {
+func TestAuthorityIsAlwaysVerified(t *testing.T) {
 	own, foreign := testservices.NewAuthority(t, "own", time.Now()), testservices.NewAuthority(t, "foreign", time.Now())
-	for url, wantRefusal := range map[string]bool{
-		"other.example/?sslmode=require": true, "a.example,b.example/?sslmode=require": true,
-		"other.example/?sslmode=verify-ca": true, "db.example/?sslmode=verify-full": true,
-		"db.example/?sslmode=prefer": false, // a refusal would lead to plain text
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	must(t, os.WriteFile(file, []byte(own.PEM()), 0o600))
+	for _, c := range []struct {
+		url, ca        string
+		refusedOnWrite bool
+	}{
+		{url: "other.example/", ca: own.PEM()},
+		{url: "a.example,b.example/", ca: own.PEM()},
+		{url: "other.example/?sslrootcert=" + file},
+		{url: "a.example,b.example/?sslmode=require", ca: own.PEM()},
+		{url: "other.example/?sslmode=verify-ca", ca: own.PEM()},
+		{url: "db.example/?sslmode=verify-full", ca: own.PEM()},
+		{url: "db.example/?sslmode=prefer", ca: own.PEM(), refusedOnWrite: true},
+		{url: "db.example/?sslmode=allow", ca: own.PEM(), refusedOnWrite: true},
 	} {
-		conf, err := configure(&database.Connection{
-			Values: engine.Values{"connection_url": "postgresql://u@" + url, "tls_ca": own.PEM()},
-		})
+		connection := &database.Connection{Values: engine.Values{"connection_url": "postgresql://u@" + c.url, "tls_ca": c.ca}}
+		if err := (plugin{}).CheckSettings(connection); (err != nil) != c.refusedOnWrite {
+			t.Errorf("writing %s: got %v, want a refusal: %v", c.url, err, c.refusedOnWrite)
+		}
+		conf, err := configure(connection)
 		must(t, err)
-		for _, settings := range tlsConfigs(conf) {
-			if err := handshake(t, settings, own); err != nil {
-				t.Errorf("%s with the right CA: %v", url, err)
+		for _, attempt := range attempts(&conf.ConnConfig.Config) {
+			if attempt.TLSConfig == nil {
+				t.Errorf("%s has an attempt without TLS", c.url)
+				continue
 			}
-			if err := handshake(t, settings, foreign); (err != nil) != wantRefusal {
-				t.Errorf("%s with a foreign CA: got %v, want a refusal: %v", url, err, wantRefusal)
+			if err := handshake(t, attempt.TLSConfig, own); err != nil {
+				t.Errorf("%s with the right CA: %v", c.url, err)
+			}
+			if handshake(t, attempt.TLSConfig, foreign) == nil {
+				t.Errorf("%s accepts a foreign CA", c.url)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ func summary(conf *pgxpool.Config) string {
 	for _, f := range c.Fallbacks {
 		text += fmt.Sprintf(" %s:%d", f.Host, f.Port)
 	}
-	for _, t := range tlsConfigs(conf) {
+	for _, t := range tlsConfigs(&conf.ConnConfig.Config) {
 		text += fmt.Sprint(" tls ", t.ServerName, t.InsecureSkipVerify, t.RootCAs != nil)
 	}
 	return text

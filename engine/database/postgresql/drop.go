@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,9 +47,11 @@ const (
 			DROP ROLE {{role}};
 		END IF;`
 
-	// stateSQL reads a roleState. The name follows.
-	stateSQL = `SELECT rolcanlogin, EXISTS (SELECT ` + sessionsSQL + `)
-		FROM (SELECT oid AS target, rolname, rolcanlogin FROM pg_roles) AS r WHERE rolname = `
+	// stateSQL reads a roleState, and needs the name.
+	stateSQL = `SELECT rolcanlogin, EXISTS (SELECT ` + sessionsSQL + `),
+			(SELECT pid FROM pg_stat_activity WHERE usesysid IS NOT NULL AND usename IS NULL LIMIT 1)
+		FROM (SELECT) AS always
+		LEFT JOIN (SELECT oid AS target, rolcanlogin FROM pg_roles WHERE rolname = %s) AS r ON true`
 )
 
 const (
@@ -58,45 +61,80 @@ const (
 )
 
 // roleState is what the server says about a user.
-type roleState struct{ exists, canLogIn, hasSessions bool }
+type roleState struct {
+	exists, canLogIn, hasSessions bool
+	// orphan is the process ID of a session whose role is dropped, or "". The server no longer tells its name.
+	orphan string
+}
+
+// readState runs sql, and then looks at a user.
+func readState(run runner, sql, name string) (roleState, error) {
+	row, err := run(sql + fmt.Sprintf(stateSQL, literal(name)))
+	if err != nil || len(row) != 3 {
+		return roleState{}, cmp.Or(err, engine.Unreachable("the database does not tell whether user %q exists", name))
+	}
+	return roleState{
+		exists: len(row[0]) > 0, canLogIn: string(row[0]) == "t", hasSessions: string(row[1]) == "t",
+		orphan: string(row[2]),
+	}, nil
+}
 
 // Drop implements database.Users. The role's own statements replace only the clean-up.
 func (s *server) Drop(ctx context.Context, name string, statements []string) error {
 	role, accessErr := s.endAccess(ctx, name)
 	if accessErr == nil && !role.exists {
-		if created, err := s.change(ctx, name, lockCreationSQL(name)); !created.exists {
+		var err error
+		if role, err = s.change(ctx, name, lockCreationSQL(name)); err != nil {
 			return engineError(err, "")
 		}
-		role, accessErr = s.endAccess(ctx, name)
+		if role.exists {
+			role, accessErr = s.endAccess(ctx, name)
+		}
 	}
-	cleanup := fill(database.DecodeStatements(statements, nil), placeholders(name, "", time.Time{}))
+	own := fill(database.DecodeStatements(statements, nil), placeholders(name, "", time.Time{}))
 	// The role's statements may have rights that the account lacks, through a function.
-	triesAnyway := cleanup != "" && lacksMeans(accessErr)
+	triesAnyway := own != "" && lacksMeans(accessErr)
 	if accessErr != nil && !triesAnyway {
 		return engineError(accessErr, "")
 	}
-	reason := "the role's revocation_statements do not drop it"
-	if cleanup == "" {
-		cleanup, reason = forRole(name, cleanupSQL), "it owns objects: hand them to another role, and drop the user"
-	}
-	after, err := s.cleanUp(ctx, name, cleanup)
+	after, err := s.cleanUp(ctx, name, role, own)
+	sessionsHaveEnded := role.exists && accessErr == nil
 	switch {
 	case err != nil:
 		return engineError(err, "")
 	case after.canLogIn || after.hasSessions:
 		return engine.Invalid("user %q can still log in or has a session: %v", name,
 			cmp.Or(engineError(accessErr, ""), engine.Invalid("it has regained access during the revocation")))
+	case after.exists && own != "":
+		return stays(name, "the role's revocation_statements do not drop it")
 	case after.exists:
-		return database.Notice(fmt.Sprintf("user %q stays without login and sessions, because %s", name, reason))
-	case role.hasSessions:
-		return database.Notice(fmt.Sprintf("user %q is dropped, but its sessions may go on: "+
-			"grant pg_signal_backend to Grove's account", name))
+		return stays(name, "it owns objects: hand them to another role, and drop the user")
+	case after.orphan != "" && !sessionsHaveEnded:
+		return engine.Invalid("user %q is dropped, but a session of a dropped role goes on, which may be this user's: "+
+			"end it with SELECT pg_terminate_backend(%s)", name, after.orphan)
 	}
 	return nil
 }
 
+func stays(name, reason string) error {
+	return database.Notice(fmt.Sprintf("user %q stays without login and sessions, because %s", name, reason))
+}
+
+// EndAtReplica implements database.Replicated.
+func (s *server) EndAtReplica(ctx context.Context, name string) (ended bool, err error) {
+	err = s.transactAnywhere(ctx, func(run runner, _ bool) error {
+		role, err := readState(run, "", name)
+		ended = err == nil && !role.canLogIn && !role.hasSessions
+		if role.hasSessions {
+			_, err = run(forRole(name, "PERFORM pg_terminate_backend(pid) "+sessionsSQL+";"))
+		}
+		return err
+	})
+	return ended, engineError(err, "")
+}
+
 // lacksMeans reports whether the account cannot end a user's access: it lacks a right, or cannot remove the holder
-// of a lock. After a passing failure, a clean-up could drop the user, whose sessions no later attempt would find.
+// of a lock. After a passing failure, a clean-up could drop the user, whose sessions no later attempt could end.
 func lacksMeans(accessErr error) bool {
 	code := sqlState(accessErr)
 	return code == lockTimeout || (code != "" && !isTransient(code))
@@ -134,23 +172,55 @@ func (s *server) endSessions(ctx context.Context, name string) (roleState, error
 	}
 }
 
-func (s *server) cleanUp(ctx context.Context, name, sql string) (roleState, error) {
+// cleanUp runs the role's own statements, or else drops the user. role is its state before.
+func (s *server) cleanUp(ctx context.Context, name string, role roleState, own string) (roleState, error) {
+	if !role.exists && own == "" {
+		return role, nil
+	}
 	end, err := s.cleanups.Begin(ctx)
 	if err != nil {
 		return roleState{}, err
 	}
 	defer end()
-	return s.change(ctx, name, takeTurnSQL+";"+sql)
+	if !role.exists {
+		return s.cleanUpWithoutRole(ctx, name, splitStatements(own))
+	}
+	return s.change(ctx, name, takeTurnSQL+";"+cmp.Or(own, forRole(name, cleanupSQL)))
+}
+
+// cleanUpWithoutRole runs statements for a user that is no role: it may be a row in a table. An earlier attempt may
+// also have dropped it, so the transaction is repeated without each statement whose object is gone.
+func (s *server) cleanUpWithoutRole(ctx context.Context, name string, statements []string) (role roleState, err error) {
+	for {
+		failed := -1
+		err = s.transact(ctx, func(run runner) (err error) {
+			if _, err := run(takeTurnSQL); err != nil {
+				return err
+			}
+			for i, statement := range statements {
+				if _, err := run(statement); err != nil {
+					if lacksObjectOf(name, err) {
+						failed = i
+						_, err = run("ROLLBACK")
+					}
+					return err
+				}
+			}
+			role, err = readState(run, "COMMIT;", name)
+			return err
+		})
+		if err != nil || failed < 0 {
+			return role, err
+		}
+		statements = slices.Delete(statements, failed, failed+1)
+	}
 }
 
 // change commits sql, and then looks at the user. It sends one message, because each round trip under
 // the lock of takeTurnSQL would delay a mass revocation.
 func (s *server) change(ctx context.Context, name, sql string) (role roleState, err error) {
-	err = s.transact(ctx, func(run runner) error {
-		row, err := run(sql + "\n; COMMIT;" + stateSQL + literal(name))
-		if len(row) == 2 {
-			role = roleState{exists: true, canLogIn: string(row[0]) == "t", hasSessions: string(row[1]) == "t"}
-		}
+	err = s.transact(ctx, func(run runner) (err error) {
+		role, err = readState(run, sql+"\n; COMMIT;", name)
 		return err
 	})
 	return role, err

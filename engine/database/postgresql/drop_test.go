@@ -237,3 +237,39 @@ func TestPooledConnectionLeavesAReadOnlyServer(t *testing.T) {
 		t.Errorf("got %d roles and %d connections, want 0 and 2", p.Roles("v-"), dials.Load())
 	}
 }
+
+func TestOwnStatementsRunWithoutARole(t *testing.T) {
+	t.Parallel()
+	p := testservices.NewPostgreSQL(t)
+	p.Exec("CREATE TABLE accounts (name text)")
+	db := open(t, p, engine.Values{})
+	const remove = `DELETE FROM accounts WHERE name = '{{name}}'`
+	for _, statements := range [][]string{
+		{remove},
+		{remove + `; DROP SCHEMA "{{name}}"; DROP ROLE "{{name}}"`},
+		{`REASSIGN OWNED BY "{{name}}" TO CURRENT_USER -- first; of two`, remove},
+	} {
+		p.Exec("INSERT INTO accounts VALUES ('v-row')")
+		err := db.Drop(t.Context(), "v-row", statements)
+		if rows := p.Count("SELECT count(*) FROM accounts"); err != nil || rows != 0 {
+			t.Errorf("%q: got %v and %d rows, want neither", statements, err, rows)
+		}
+	}
+	misspelled := strings.Replace(remove, "accounts", "acounts", 1)
+	databasetest.Refused(t, db.Drop(t.Context(), "v-row", []string{misspelled}), fsm.Invalid, "acounts")
+}
+
+func TestSessionOfADroppedUserKeepsTheRevocationOpen(t *testing.T) {
+	t.Parallel()
+	p := testservices.NewPostgreSQL(t)
+	p.Exec(`CREATE ROLE keeper LOGIN CREATEROLE NOINHERIT PASSWORD 'pw'`)
+	db, drop := openAs(t, p, "keeper"), []string{`DROP ROLE "{{name}}"`}
+	open := createWithSession(t, p, db, "v-open", createPlain, "SELECT 1")
+	for range 2 {
+		databasetest.Refused(t, db.Drop(t.Context(), "v-open", drop), fsm.Invalid, fmt.Sprintf("pg_terminate_backend(%d)", open.PgConn().PID()))
+	}
+	must(t, db.Create(t.Context(), databasetest.User("v-other"), []string{createPlain}))
+	must(t, db.Drop(t.Context(), "v-other", drop))
+	must(t, open.Close(t.Context()))
+	poll.Until(t, "the revocation ends", func() bool { return db.Drop(t.Context(), "v-open", drop) == nil })
+}

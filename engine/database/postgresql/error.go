@@ -3,6 +3,7 @@ package postgresql
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -18,8 +19,21 @@ var quoted = regexp.MustCompile(`"[^"]*"`)
 // noTLS identifies an error for which the driver exports no value or type.
 const noTLS = "server refused TLS connection"
 
-// lockTimeout is the SQLSTATE of a statement that has waited too long for a lock.
-const lockTimeout = "55P03"
+const (
+	// lockTimeout is the SQLSTATE of a statement that has waited too long for a lock.
+	lockTimeout           = "55P03"
+	insufficientPrivilege = "42501"
+)
+
+// undefinedCodes are the SQLSTATEs for a role, schema, table, function or database that does not exist.
+var undefinedCodes = []string{"42704", "3F000", "42P01", "42883", "3D000"}
+
+// lacksObjectOf reports whether a statement has failed for lack of a user's role, or of an object that is named
+// after the user. The server folds a name without quotes to lower case.
+func lacksObjectOf(name string, err error) bool {
+	return slices.Contains(undefinedCodes, sqlState(err)) &&
+		strings.Contains(strings.ToLower(err.Error()), strings.ToLower(name))
+}
 
 // sqlState returns the code of a server's error, or "" for any other error.
 func sqlState(err error) string {

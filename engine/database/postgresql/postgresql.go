@@ -4,6 +4,7 @@
 // A role's statements run in one transaction, with the placeholders {{name}}, {{username}},
 // {{password}} and {{expiration}}. An advisory lock orders the changes to one user; see transact.
 // The server ends every statement, wait for a lock and idle transaction after a timeout.
+// Nothing is changed in a session that starts read-only.
 //
 // Drop commits the lock-out, ends the sessions, and only then cleans up. A user that owns objects
 // stays without a login: its views and functions would run with the rights of any new owner. DROP
@@ -20,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/database/internal/cleanup"
+	"github.com/tokengrove/grove/engine/database/internal/writable"
 )
 
 // New returns the plugin.
@@ -42,7 +44,7 @@ func (plugin) Fields() engine.Group {
 		{Name: "max_connection_lifetime", Kind: engine.SignedSeconds,
 			Help: "Time after which a connection is replaced."},
 		{Name: "tls_ca", Kind: engine.Text, Format: engine.Multiline,
-			Help: "Authority of the server in PEM format."},
+			Help: "Authority of the server in PEM format. Without an sslmode, it means verify-ca."},
 		{Name: "tls_certificate", Kind: engine.Text, Format: engine.Multiline,
 			Help: "Client certificate in PEM format."},
 		{Name: "private_key", Kind: engine.Text, Format: engine.Multiline, Secret: true, Removable: true,
@@ -88,18 +90,21 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	if err != nil {
 		return nil, engine.Invalid("connection_url: %v", err)
 	}
-	return &server{pool: pool, scram: scram, cleanups: cleanup.NewSlots(int(conf.MaxConns))}, nil
+	return &server{pool: pool, scram: scram, search: writable.NewSearch(), cleanups: cleanup.NewSlots(int(conf.MaxConns))}, nil
 }
 
 // server implements database.Database.
 type server struct {
 	pool     *pgxpool.Pool
 	scram    bool // send only password hashes to the server
+	search   *writable.Search
 	cleanups *cleanup.Slots
 }
 
 // Ping implements database.Database.
-func (s *server) Ping(ctx context.Context) error { return engineError(s.pool.Ping(ctx), "") }
+func (s *server) Ping(ctx context.Context) error {
+	return engineError(s.transact(ctx, func(runner) error { return nil }), "")
+}
 
 // Close implements database.Database.
 func (s *server) Close() error {

@@ -2,10 +2,11 @@ package postgresql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"time"
+
+	"github.com/tokengrove/grove/engine/database"
 )
 
 const (
@@ -32,8 +33,6 @@ const (
 var takeTurnSQL = fmt.Sprintf(`%s; DO 'BEGIN PERFORM pg_advisory_xact_lock(%d);
 	EXCEPTION WHEN lock_not_available THEN END'`, shortWaitSQL, int64(advisoryLock))
 
-var errReadOnly = errors.New("the session is read-only")
-
 // runner runs statements, and returns the first row of the last one, or nil.
 type runner func(sql string) (row [][]byte, err error)
 
@@ -50,19 +49,38 @@ func statementTime(ctx context.Context) time.Duration {
 	return max(minStatementTime, time.Until(deadline)/4*3)
 }
 
-// transact runs f in a transaction, and commits unless f has. It returns the errors of the driver.
+// transact runs f in a transaction at a writable server, and commits unless f has. It returns the errors of the
+// driver, or database.ErrReadOnly.
 func (s *server) transact(ctx context.Context, f func(run runner) error) error {
 	for try := 1; ; try++ {
-		err := s.transactOnce(ctx, try == 1, f)
-		if errors.Is(err, errReadOnly) {
-			s.pool.Reset() // after a switchover, only new connections reach the new primary
-		} else if !isConflict(err) || try == maxTries {
+		if err := s.transactOnce(ctx, f); !isConflict(err) || try == maxTries {
 			return err
 		}
 	}
 }
 
-func (s *server) transactOnce(ctx context.Context, wantWritable bool, f func(run runner) error) error {
+// transactOnce checks the server inside the transaction of f, so no balancer or pooler can separate the two.
+func (s *server) transactOnce(ctx context.Context, f func(run runner) error) error {
+	pooled := int(s.pool.Stat().TotalConns())
+	for readOnly := 0; ; readOnly++ {
+		searches := false
+		err := s.transactAnywhere(context.WithValue(ctx, readOnlyCount{}, readOnly), func(run runner, writable bool) error {
+			if writable {
+				return f(run)
+			}
+			if searches = s.search.Continues(readOnly+1, pooled); !searches {
+				_, _ = run("ROLLBACK") // keeps the connection in the pool
+			}
+			return database.ErrReadOnly
+		})
+		if !searches {
+			return err
+		}
+	}
+}
+
+// transactAnywhere runs f in a transaction at any server.
+func (s *server) transactAnywhere(ctx context.Context, f func(run runner, writable bool) error) error {
 	c, err := s.pool.Acquire(ctx)
 	if err != nil {
 		return err
@@ -81,11 +99,9 @@ func (s *server) transactOnce(ctx context.Context, wantWritable bool, f func(run
 	if err != nil {
 		return err
 	}
-	if wantWritable && len(row) > 0 && string(row[0]) == "on" {
-		return errReadOnly
-	}
+	writable := len(row) == 1 && string(row[0]) == "off"
 	const outsideTransaction = 'I'
-	if err = f(run); err == nil && conn.TxStatus() != outsideTransaction {
+	if err = f(run, writable); err == nil && conn.TxStatus() != outsideTransaction {
 		_, err = run("COMMIT")
 	}
 	return err

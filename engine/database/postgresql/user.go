@@ -57,6 +57,11 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 		}
 		return err
 	})
+	if sqlState(err) == insufficientPrivilege {
+		if missing := s.MissingRotationRight(ctx, name); missing != "" {
+			return engine.Invalid("%s", missing)
+		}
+	}
 	return engineError(err, password)
 }
 
