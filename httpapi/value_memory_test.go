@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"net/http"
 	"runtime"
 	"strings"
 	"sync"
@@ -40,7 +41,7 @@ func takeBodyMemory(s *apitest.Server) (release func()) {
 	var taken []*limit.Response
 	for size := int64(64 << 20); size > limit.SmallBody; {
 		r := new(limit.Response)
-		if budget.ReserveResponse(r, fmt.Sprintf("10.0.0.%d:1", len(taken)), size) != nil {
+		if budget.ReserveResponse(r, &http.Request{RemoteAddr: fmt.Sprintf("10.0.0.%d:1", len(taken))}, size) != nil {
 			size /= 2
 			continue
 		}

@@ -6,9 +6,11 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/internal/stall"
 )
 
 const (
@@ -29,6 +31,9 @@ const (
 	tinyBody = 1 << 10
 	// maxValues is the maximum total number of values in a JSON body.
 	maxValues = 100_000
+	// transferGrace is the time for which a large transfer may stall before it gives way. It outlasts
+	// the retransmission of a lost packet.
+	transferGrace = time.Second
 )
 
 // errBodyMemory rejects a large body when the budget, or the client's share of it, is exhausted.
@@ -40,13 +45,15 @@ var ErrUnauthenticatedBody = fmt.Errorf("http: request body too large: "+
 	"the limit is %d bytes for a request that needs no token", MaxUnauthenticatedBody)
 
 // BodyMemory is the memory budget for large request bodies and responses. A Holder may reserve at
-// most half of the memory that the others leave free, so there is always room for another.
+// most half of the memory that the others leave free, so there is always room for another. If that
+// is too little, the requests whose clients have stalled give way.
 type BodyMemory struct {
 	total     int64
 	mu        sync.Mutex
 	available int64
 	clients   map[Holder]int64 // reserved bytes; no zero values
 	waiting   []*memoryWaiter
+	requests  stall.Pool
 }
 
 // Holder is the party for which memory counts: one class of a team's requests, or else the network of a client. Teams
@@ -72,7 +79,7 @@ func (b *BodyMemory) ChargeTo(h Holder, body io.Reader, r *Response) error {
 		return nil
 	}
 	held := m.bytesReserved
-	b.release(m.client, held)
+	b.release(m.client, m.request, held)
 	if m.client, m.bytesReserved = h, 0; held == 0 {
 		return nil
 	}
@@ -80,40 +87,54 @@ func (b *BodyMemory) ChargeTo(h Holder, body io.Reader, r *Response) error {
 }
 
 // reserve reserves n more bytes for a client. It returns false if they exceed the client's share.
-func (b *BodyMemory) reserve(client Holder, n int64) bool {
+func (b *BodyMemory) reserve(client Holder, by *stall.Request, n int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.reserveLocked(client, n)
+	return b.reserveLocked(client, by, n)
 }
 
-func (b *BodyMemory) reserveLocked(client Holder, n int64) bool {
-	if held := b.clients[client]; held+n > b.available-n {
-		return false
+func (b *BodyMemory) reserveLocked(client Holder, by *stall.Request, n int64) bool {
+	for !b.hasRoom(client, n) {
+		if b.requests.Drop(nil) == nil {
+			return false
+		}
 	}
 	b.available -= n
 	b.clients[client] += n
+	b.requests.Add(by, client, n)
 	return true
 }
 
+// hasRoom counts the memory of dropped requests as free, so that no reservation waits for their handlers to
+// return. That credit is bounded, because a blocked connection of HTTP/2 can delay the return.
+func (b *BodyMemory) hasRoom(client Holder, n int64) bool {
+	returning, own := b.requests.Returning(client)
+	held, available := b.clients[client]-own, b.available+min(returning, b.total)
+	return held+n <= available-n
+}
+
 // release returns n reserved bytes to the budget.
-func (b *BodyMemory) release(client Holder, n int64) {
+func (b *BodyMemory) release(client Holder, by *stall.Request, n int64) {
+	if n == 0 {
+		return
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.available += n
+	b.requests.Add(by, client, -n)
 	if b.clients[client] -= n; b.clients[client] == 0 {
 		delete(b.clients, client)
 	}
-	if n > 0 {
-		b.admitWaiting()
-	}
+	b.admitWaiting()
 }
 
 // Body is a request body that charges its bytes beyond SmallBody to the budget as they arrive. A
 // large Content-Length alone reserves nothing.
 type Body struct {
 	io.ReadCloser
-	budget *BodyMemory
-	client Holder
+	budget  *BodyMemory
+	client  Holder
+	request *stall.Request
 	// Authorize, if not nil, is called once when the body exceeds SmallBody. An error rejects the
 	// body.
 	Authorize     func() error
@@ -145,7 +166,7 @@ func (m *Body) Read(p []byte) (int, error) {
 }
 
 func (m *Body) reserve(n int64) error {
-	if !m.budget.reserve(m.client, n) {
+	if !m.budget.reserve(m.client, m.request, n) {
 		return errBodyMemory
 	}
 	m.bytesReserved += n
@@ -189,7 +210,7 @@ func countValues(b []byte) int {
 
 // NewBodyMemory returns a budget of n bytes.
 func NewBodyMemory(n int64) *BodyMemory {
-	return &BodyMemory{total: n, available: n, clients: map[Holder]int64{}}
+	return &BodyMemory{total: n, available: n, clients: map[Holder]int64{}, requests: stall.Pool{Grace: transferGrace}}
 }
 
 // Count charges the body of r to the budget while it is read. The caller calls release when it no
@@ -199,8 +220,9 @@ func (b *BodyMemory) Count(r *http.Request) (release func()) {
 		return func() {}
 	}
 	body := &Body{ReadCloser: r.Body, budget: b, client: Holder{network: NetworkOf(r.RemoteAddr)}}
+	body.request = stall.Of(r.Context())
 	r.Body = body
-	return func() { b.release(body.client, body.bytesReserved) }
+	return func() { b.release(body.client, body.request, body.bytesReserved) }
 }
 
 // BytesRead returns the size of a body so far, or 0 if it is tiny.

@@ -101,7 +101,7 @@ func TestBodyShares(t *testing.T) {
 	held := map[Holder]int64{}
 	for i, want := range []int64{32, 16, 8, 4} {
 		client := Holder{network: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})}
-		for b.reserve(client, 1) {
+		for b.reserve(client, nil, 1) {
 			held[client]++
 		}
 		if held[client] != want {
@@ -109,7 +109,7 @@ func TestBodyShares(t *testing.T) {
 		}
 	}
 	for client, n := range held {
-		b.release(client, n)
+		b.release(client, nil, n)
 	}
 	if b.available != 64 || len(b.clients) != 0 {
 		t.Errorf("%d are left, and %d clients are known", b.available, len(b.clients))
@@ -157,7 +157,7 @@ func TestTeamsBehindOneAddressHaveAShareEach(t *testing.T) {
 		r.RemoteAddr = proxy
 		releaseBody, response := b.Count(r), new(Response)
 		_, err = io.ReadAll(r.Body)
-		err = errors.Join(err, b.ChargeTo(TeamHolder(team, TokenTraffic), r.Body, response), b.ReserveResponse(response, proxy, size))
+		err = errors.Join(err, b.ChargeTo(TeamHolder(team, TokenTraffic), r.Body, response), b.ReserveResponse(response, r, size))
 		return func() { releaseBody(); b.ReleaseResponse(response) }, err
 	}
 	var releases []func()

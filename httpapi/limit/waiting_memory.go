@@ -16,8 +16,8 @@ func (b *BodyMemory) ReserveWaiting(r *http.Request, target string) (release fun
 			n += int64(len(name) + len(v))
 		}
 	}
-	if !b.reserve(holder, n) {
+	if !b.reserve(holder, nil, n) {
 		return nil, false
 	}
-	return func() { b.release(holder, n) }, true
+	return func() { b.release(holder, nil, n) }, true
 }

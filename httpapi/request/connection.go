@@ -16,14 +16,20 @@ func WithConnection(ctx context.Context, c Connection) context.Context {
 	return context.WithValue(ctx, countedConnectionKey{}, c)
 }
 
+// ConnectionOf returns the connection of a request, or nil.
+func ConnectionOf(ctx context.Context) Connection {
+	c, _ := ctx.Value(countedConnectionKey{}).(Connection)
+	return c
+}
+
 // OfferConnection lets a full listener take the connection of a waiting request, until end is
 // called. This keeps waiting requests from occupying all connections. The listener calls displace,
 // which must end the wait. A connection of HTTP/2 or of a combined request is not offered, because
 // it serves other requests too.
 func (in *Input) OfferConnection(displace func()) (end func()) {
 	r := in.HTTP
-	conn, ok := r.Context().Value(countedConnectionKey{}).(Connection)
-	if !ok || r.ProtoMajor != 1 || in.Part != nil {
+	conn := ConnectionOf(r.Context())
+	if conn == nil || r.ProtoMajor != 1 || in.Part != nil {
 		return func() {}
 	}
 	return conn.BeginWait(displace)

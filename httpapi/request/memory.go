@@ -36,7 +36,7 @@ func (m Memory) Reserve(n int64) error {
 	if rq.Input.Part != nil {
 		return rq.Input.Part.Reserve(n)
 	}
-	return rq.Node.BodyMemory.ReserveResponse(&m.response, rq.Input.HTTP.RemoteAddr, n)
+	return rq.Node.BodyMemory.ReserveResponse(&m.response, rq.Input.HTTP, n)
 }
 
 // Release frees the memory that the response has reserved.
@@ -82,7 +82,7 @@ func (m Memory) await(reservation *limit.Response, n int64) error {
 		return err
 	}
 	budget, r := rq.Node.BodyMemory, rq.Input.HTTP
-	refusal := budget.ReserveValue(reservation, r.RemoteAddr, n)
+	refusal := budget.ReserveValue(reservation, r, n)
 	holdsMemory := m.response.Held() > 0 || limit.HoldsMemory(r.Body)
 	switch {
 	case refusal == nil || holdsMemory:

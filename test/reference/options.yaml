@@ -142,7 +142,7 @@ sections:
       http_read_timeout: (default 60s) The time within which it must send the whole request.
       http_write_timeout: (default 60s) The time within which it must read the response.
       http_idle_timeout: (default 5m) The time after which an idle connection is closed.
-      max_connections: The number of open connections. A further one replaces the connection that has been idle longest, or else one
+      max_connections: The number of open connections. A further one replaces one that waits for its client, or else one
         that waits for another system. It is refused if all are busy. By default,
         it is one for each 256 KiB of the node's memory, from 1,024 to 16,384.
       max_connections_per_client: The number of connections from one IPv4 address or one IPv6 /64

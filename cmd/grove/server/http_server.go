@@ -84,7 +84,9 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 		MaxHeaderBytes: maxHeaderBytes,
 		// Only the bytes are limited, and each value takes at least one.
 		MaxHeaderValueCount: maxHeaderBytes,
-		ErrorLog:            in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		// WriteTimeout only resets a stream, and that frame cannot reach a client that reads nothing.
+		HTTP2:    &http.HTTP2Config{WriteByteTimeout: t.Write},
+		ErrorLog: in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	if c.extAuthz != nil {
 		s.Handler, s.Protocols = extauthz.NewHandler(api, c.extAuthz.Gateway), new(http.Protocols)
@@ -92,6 +94,7 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 		s.Protocols.SetUnencryptedHTTP2(c.tls == nil)
 		in.log.Info("serving ext_authz", "address", l.Addr(), "gateway", c.extAuthz.Gateway)
 	}
+	s.Handler = watchClients(s.Handler)
 	in.servers = append(in.servers, s)
 	in.running.Go(func() {
 		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,34 +15,36 @@ import (
 
 	"github.com/tokengrove/grove/httpapi"
 	apilimit "github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/stall"
 )
 
-// minIdleTime is the time without a request after which a connection may be closed for a new one. The next
-// request of a busy client is probably under way, and closing its connection would leave the outcome unknown.
-const minIdleTime = 100 * time.Millisecond
-
-// limitedListener bounds the open connections. At a limit, a new connection replaces the one that has been idle
-// longest. If none is idle, the new one is closed immediately, so a flood neither fills the accept queue nor
-// exhausts file descriptors.
+// limitedListener bounds the open connections. At a limit, a new connection replaces one that waits for its
+// client, or else one that waits for another system. If there is none, the new one is closed immediately, so a
+// flood neither fills the accept queue nor exhausts file descriptors.
 type limitedListener struct {
 	net.Listener
 	limits  connectionLimits
 	plain   bool // no TLS, so a refusal can be an HTTP response
 	log     hclog.Logger
 	proxies httpapi.Proxies // exempt from the per-client limit
-	now     func() time.Time
+	conns   stall.Pool
+	streams stall.Pool // of HTTP/2
 
 	mu          sync.Mutex
-	all         *connectionQueue
-	clients     map[netip.Addr]*connectionQueue // empty queues are deleted
+	all         connectionGroup
+	clients     map[netip.Addr]*connectionGroup // empty groups are deleted
 	lastWarning time.Time                       // for rate-limiting the log
 }
 
+// connectionGroup holds the connections to which one limit applies.
+type connectionGroup struct {
+	open    int
+	offered list.List // of those whose request waits for another system, the longest wait first
+}
+
 func limitListener(l net.Listener, c connectionLimits, plain bool, log hclog.Logger) *limitedListener {
-	return &limitedListener{
-		Listener: l, limits: c, plain: plain, log: log, now: time.Now,
-		all: newConnectionQueue(), clients: map[netip.Addr]*connectionQueue{},
-	}
+	return &limitedListener{Listener: l, limits: c, plain: plain, log: log, clients: map[netip.Addr]*connectionGroup{}}
 }
 
 // refusedConnection is the response to an excess connection without TLS. Clients recognize by its headers
@@ -57,12 +60,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &limitedConn{Conn: raw, listener: l, client: clientOf(raw.RemoteAddr())}
-		replaced, ok := l.admit(c, l.proxies.Include(raw.RemoteAddr().String()))
-		if replaced != nil {
-			replaced.Close()
-		}
-		if ok {
+		c := &limitedConn{Conn: raw, watch: stall.NewConn(raw), listener: l, client: clientOf(raw.RemoteAddr())}
+		if l.admit(c, l.proxies.Include(raw.RemoteAddr().String())) {
 			return c, nil
 		}
 		if l.plain {
@@ -74,52 +73,59 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// admit counts c as an idle connection, and reports false if there is no room. The caller must close replaced.
-func (l *limitedListener) admit(c *limitedConn, proxy bool) (replaced *limitedConn, ok bool) {
+// admit counts c, and reports false if there is no room.
+func (l *limitedListener) admit(c *limitedConn, proxy bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c.idleSince = l.now()
-	if full := l.fullQueue(c.client, proxy); full != nil {
-		idle, waiting := full.longestIdle(), full.longestWaiting()
-		switch {
-		case idle != nil && c.idleSince.Sub(idle.idleSince) >= minIdleTime:
-			l.warnOfLimit("connection limit reached: closing idle connections", c)
-			l.forget(idle)
-			replaced = idle
-		case waiting != nil:
-			l.warnOfLimit("connection limit reached: ending the requests that have waited longest", c)
-			l.forget(waiting)
-			waiting.displaced = true
-			waiting.displace()
-		default:
-			l.warnOfLimit("connection limit reached: refusing connections", c)
-			return nil, false
-		}
+	hasRoom := true
+	switch own := l.clients[c.client]; {
+	case !proxy && own != nil && own.open >= l.limits.PerClient:
+		hasRoom = l.makeRoom(c, own, c.client)
+	case l.all.open >= l.limits.Total:
+		hasRoom = l.makeRoom(c, &l.all, nil)
+	}
+	if !hasRoom {
+		return false
 	}
 	if c.siblings = l.clients[c.client]; c.siblings == nil {
-		c.siblings = newConnectionQueue()
+		c.siblings = new(connectionGroup)
 		l.clients[c.client] = c.siblings
 	}
-	c.inAll, c.inSiblings = l.all.add(c), c.siblings.add(c)
-	return replaced, true
+	l.all.open++
+	c.siblings.open++
+	l.conns.Add(c, c.client, 1)
+	return true
 }
 
-// fullQueue returns the connections whose limit leaves no room for client, or nil.
-func (l *limitedListener) fullQueue(client netip.Addr, proxy bool) *connectionQueue {
-	switch own := l.clients[client]; {
-	case !proxy && own.len() >= l.limits.PerClient:
-		return own
-	case l.all.len() >= l.limits.Total:
-		return l.all
+// makeRoom frees a place for c in a full group. owner is nil for the group of all clients.
+func (l *limitedListener) makeRoom(c *limitedConn, full *connectionGroup, owner stall.Owner) bool {
+	if stalled, ok := l.conns.Drop(owner).(*limitedConn); ok {
+		l.warnOfLimit("connection limit reached: closing connections that wait for their clients", stalled)
+		l.forget(stalled)
+		return true
 	}
-	return nil
+	if full.offered.Len() == 0 {
+		l.warnOfLimit("connection limit reached: refusing connections", c)
+		return false
+	}
+	l.warnOfLimit("connection limit reached: ending the requests that have waited longest", c)
+	waiting := full.offered.Front().Value.(*limitedConn)
+	l.forget(waiting)
+	waiting.displaced.Store(true)
+	waiting.displace()
+	return true
 }
 
 func (l *limitedListener) warnOfLimit(message string, c *limitedConn) {
-	if now := l.now(); now.Sub(l.lastWarning) > 10*time.Second {
-		l.lastWarning = now
-		l.log.Warn(message, "listener", l.Addr(), "open", l.all.len(), "client", c.client, "of_client", l.clients[c.client].len())
+	if time.Since(l.lastWarning) <= 10*time.Second {
+		return
 	}
+	l.lastWarning = time.Now()
+	ofClient := 0
+	if own := l.clients[c.client]; own != nil {
+		ofClient = own.open
+	}
+	l.log.Warn(message, "listener", l.Addr(), "open", l.all.open, "client", c.client, "of_client", ofClient)
 }
 
 // forget frees the room of c, unless that has happened. The caller holds l.mu.
@@ -127,18 +133,47 @@ func (l *limitedListener) forget(c *limitedConn) {
 	if c.siblings == nil {
 		return
 	}
-	l.all.order.Remove(c.inAll)
-	if c.siblings.order.Remove(c.inSiblings); c.siblings.len() == 0 {
+	c.withdrawOffer()
+	l.conns.Add(c, c.client, -1)
+	l.all.open--
+	if c.siblings.open--; c.siblings.open == 0 {
 		delete(l.clients, c.client)
 	}
 	c.siblings = nil
 }
 
-// trackIdleness is an http.Server.ConnState. A connection is idle until the headers of a request have arrived, and
-// again after the response. A stream of events keeps it busy.
+// watchClients records when the requests of a limitedListener wait for their clients. A stream of HTTP/2 takes as
+// much memory as a connection, so stalled streams give way beyond the same number. No stream is refused.
+func watchClients(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c, counted := request.ConnectionOf(r.Context()).(*limitedConn)
+		if !counted {
+			next.ServeHTTP(w, r)
+			return
+		}
+		if r.ProtoMajor == 1 {
+			c.watch.Serve(next, w, r)
+			return
+		}
+		l := c.listener
+		for l.streams.Len() >= l.limits.Total {
+			if l.streams.Drop(nil) == nil {
+				break
+			}
+		}
+		c.watch.ServeStream(next, w, r, &l.streams, c.client)
+	})
+}
+
+// trackIdleness is an http.Server.ConnState.
 func trackIdleness(conn net.Conn, state http.ConnState) {
-	if c, ok := countedConn(conn); ok && (state == http.StateActive || state == http.StateIdle) {
-		c.setIdle(state == http.StateIdle)
+	c, ok := countedConn(conn)
+	switch {
+	case !ok || state != http.StateIdle:
+	case c.displaced.Load():
+		c.Conn.Close() // it has sent its response
+	default:
+		c.watch.SetIdle()
 	}
 }
 
@@ -154,33 +189,21 @@ func countedConn(conn net.Conn) (*limitedConn, bool) {
 	return c, ok
 }
 
+// watch names the embedded stall.Conn of a limitedConn.
+type watch = stall.Conn
+
 // limitedConn is a connection that a limitedListener counts.
 type limitedConn struct {
 	net.Conn
-	listener *limitedListener
-	client   netip.Addr
+	*watch
+	listener  *limitedListener
+	client    netip.Addr
+	displaced atomic.Bool
 
 	// The listener's mutex guards the rest.
-	idleSince         time.Time
-	siblings          *connectionQueue // the connections of the client; nil once this one no longer counts
-	inAll, inSiblings *list.Element
-	displace          func() // ends the wait of its request; nil without one
-	displaced         bool
-}
-
-func (c *limitedConn) setIdle(idle bool) {
-	l := c.listener
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case !idle:
-		c.enter(busyConn)
-	case c.displaced:
-		c.Conn.Close() // it has sent its response
-	default:
-		c.idleSince = l.now()
-		c.enter(idleConn)
-	}
+	siblings          *connectionGroup // the connections of the client; nil once this one no longer counts
+	displace          func()           // ends the wait of its request; nil without one
+	inAll, inSiblings *list.Element    // nil unless it is offered
 }
 
 // BeginWait implements request.Connection.
@@ -188,24 +211,25 @@ func (c *limitedConn) BeginWait(displace func()) (end func()) {
 	l := c.listener
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c.displace != nil { // a page makes several calls at once
+	if c.siblings == nil || c.displace != nil { // a page makes several calls at once
 		return func() {}
 	}
 	c.displace = displace
-	c.enter(waitingConn)
+	c.inAll, c.inSiblings = l.all.offered.PushBack(c), c.siblings.offered.PushBack(c)
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		c.displace = nil
-		c.enter(busyConn)
+		c.withdrawOffer()
 	}
 }
 
-// enter moves a connection that still counts. The caller holds the listener's mutex.
-func (c *limitedConn) enter(state connState) {
-	if c.siblings != nil {
-		c.listener.all.move(c.inAll, state)
-		c.siblings.move(c.inSiblings, state)
+// withdrawOffer needs the listener's mutex.
+func (c *limitedConn) withdrawOffer() {
+	if c.inAll != nil {
+		c.listener.all.offered.Remove(c.inAll)
+		c.siblings.offered.Remove(c.inSiblings)
+		c.inAll, c.inSiblings = nil, nil
 	}
 }
 

@@ -6,11 +6,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/client"
+	"github.com/tokengrove/grove/internal/stall"
 	testpoll "github.com/tokengrove/grove/test/poll"
 )
 
@@ -28,8 +31,6 @@ func TestConnectionLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := limitListener(inner, connectionLimits{Total: 5, PerClient: 2}, true, hclog.NewNullLogger())
-	start := time.Now()
-	l.now = func() time.Time { return start } // no connection becomes idle for long
 	l.proxies = httpapi.Proxies{Addresses: []string{"127.0.0.2"}}
 	accepted := make(chan net.Conn, 8)
 	go func() {
@@ -39,6 +40,7 @@ func TestConnectionLimits(t *testing.T) {
 			if err != nil {
 				return
 			}
+			keepBusy(t, c.(*limitedConn))
 			accepted <- c
 		}
 	}()
@@ -84,51 +86,46 @@ func TestConnectionLimits(t *testing.T) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.all.len() != 4 || len(l.clients) != 2 {
-		t.Errorf("%d open of %v, want 4 of two clients", l.all.len(), l.clients)
+	if l.all.open != 4 || len(l.clients) != 2 {
+		t.Errorf("%d open of %v, want 4 of two clients", l.all.open, l.clients)
 	}
 }
 
-func TestFullListenerReplacesItsLongestIdleConnection(t *testing.T) {
-	t.Parallel()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer inner.Close()
-	l, now := limitListener(inner, connectionLimits{Total: 3, PerClient: 2}, true, hclog.NewNullLogger()), time.Now()
-	l.now = func() time.Time { return now }
-	names := map[*limitedConn]string{nil: "none"}
-	connect := func(name string, client byte, want string) *limitedConn {
-		t.Helper()
-		now = now.Add(minIdleTime)
-		c := &limitedConn{listener: l, client: netip.AddrFrom4([4]byte{192, 0, 2, client})}
-		names[c] = name
-		replaced, ok := l.admit(c, false)
-		got := names[replaced]
-		if !ok {
-			got = "a refusal"
+// keepBusy starts a request on c, on which the server works until the test ends.
+func keepBusy(t *testing.T, c *limitedConn) {
+	started := make(chan struct{})
+	go c.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		close(started)
+		<-t.Context().Done()
+	}), nil, httptest.NewRequest("GET", "/", nil))
+	<-started
+}
+
+func TestAClientAtItsLimitReplacesOnlyItsOwnConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := limitListener(unboundListener{}, connectionLimits{Total: 3, PerClient: 2}, true, hclog.NewNullLogger())
+		connect := func(client byte) (*limitedConn, bool) {
+			synctest.Sleep(stall.RequestPatience)
+			address := netip.AddrFrom4([4]byte{192, 0, 2, client})
+			c := &limitedConn{listener: l, client: address, watch: stall.NewConn(io.NopCloser(nil))}
+			return c, l.admit(c, false)
 		}
-		if got != want {
-			t.Fatalf("%s: got %s as the replaced connection, want %s", name, got, want)
+		other, _ := connect(1)
+		busy, _ := connect(2)
+		keepBusy(t, busy)
+		idle, _ := connect(2)
+		next, ok := connect(2)
+		if !ok || idle.siblings != nil {
+			t.Fatalf("got admitted = %v, want the idle connection of the same client replaced", ok)
 		}
-		return c
-	}
-	a, b := connect("a", 1, "none"), connect("b", 2, "none")
-	connect("c", 2, "none")
-	b.setIdle(false)
-	d := connect("d", 2, "c") // the client is at its own limit, and b is busy
-	d.setIdle(false)
-	connect("e", 2, "a refusal") // the idle connection of another client does not help
-	b.setIdle(true)
-	f := connect("f", 3, "a")
-	a.setIdle(true) // a replaced connection does not return
-	connect("g", 4, "b").setIdle(false)
-	f.setIdle(false)
-	connect("h", 5, "a refusal")
-	if len(l.clients) != 3 {
-		t.Errorf("got the clients %v, want 3", l.clients)
-	}
+		keepBusy(t, next)
+		if _, ok := connect(2); ok || other.siblings == nil {
+			t.Error("a client at its limit has replaced the connection of another")
+		}
+		if _, ok := connect(3); !ok || other.siblings != nil || len(l.clients) != 2 {
+			t.Errorf("got admitted = %v and the clients %v, want the only idle connection replaced", ok, l.clients)
+		}
+	})
 }
 
 // TestIdleConnectionsExcludeNobody gives each kind of listener room for two connections, of which one stays busy.
@@ -199,12 +196,9 @@ func TestClientOf(t *testing.T) {
 func TestWaitingRequestGivesWayToANewConnection(t *testing.T) {
 	l := limitListener(unboundListener{}, connectionLimits{Total: 3, PerClient: 3}, true, hclog.NewNullLogger())
 	connect := func() (*limitedConn, bool) {
-		c := &limitedConn{listener: l}
-		_, ok := l.admit(c, false)
-		if ok {
-			c.setIdle(false)
-		}
-		return c, ok
+		c := &limitedConn{listener: l, watch: stall.NewConn(io.NopCloser(nil))}
+		keepBusy(t, c)
+		return c, l.admit(c, false)
 	}
 	var displaced []int
 	for i := range 3 {

@@ -100,7 +100,7 @@ func connectionContext(ctx context.Context, c net.Conn) context.Context {
 		}
 	}
 	if counted, ok := countedConn(c); ok {
-		ctx = request.WithConnection(ctx, counted)
+		ctx = request.WithConnection(counted.Context(ctx), counted)
 	}
 	return request.ConnectionContext(ctx, c)
 }

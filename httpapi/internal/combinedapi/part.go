@@ -118,7 +118,7 @@ func (p *part) Reserve(n int64) error {
 	more, isLarge := max(0, n-p.reserved), n > smallResponse
 	err := error(errResponsesTooLarge)
 	if !isLarge || ex.large+more <= maxLargeResponses {
-		err = ex.cluster.BodyMemory.ReserveResponse(&ex.memory, ex.r.RemoteAddr, ex.reserved+more)
+		err = ex.cluster.BodyMemory.ReserveResponse(&ex.memory, ex.r, ex.reserved+more)
 	}
 	if p.dropsBody = isLarge && err != nil; err != nil {
 		return err
