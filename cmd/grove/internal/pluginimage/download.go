@@ -77,9 +77,20 @@ func refusef(format string, args ...any) error { return &Refusal{text: fmt.Sprin
 func (d Download) fetch(ctx context.Context, w io.Writer, previous error, progress func()) error {
 	connections := remote.DefaultTransport.(*http.Transport).Clone()
 	defer connections.CloseIdleConnections()
-	image, err := d.resolve(ctx, connections)
+	registry := &retryAfterTransport{next: connections}
+	err := d.fetchFrom(ctx, registry, w, previous, progress)
+	if later := registry.later.Load(); err != nil && later != nil {
+		return later
+	}
+	return explainRegistryError(err)
+}
+
+func (d Download) fetchFrom(
+	ctx context.Context, registry http.RoundTripper, w io.Writer, previous error, progress func(),
+) error {
+	image, err := d.resolve(ctx, registry)
 	if err != nil {
-		return explainRegistryError(err)
+		return err
 	}
 	digest, err := image.Digest()
 	if err != nil {
@@ -92,7 +103,7 @@ func (d Download) fetch(ctx context.Context, w io.Writer, previous error, progre
 	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		refusal.image = digest
 	}
-	return explainRegistryError(err)
+	return err
 }
 
 // resolve reads the manifest of the image, or of this platform's image in an index.
@@ -168,11 +179,15 @@ const maxConfigSize = 4 << 20
 // explainRegistryError adds the remedy to a refused login, and shortens the page that a proxy may have sent.
 func explainRegistryError(err error) error {
 	answer, ok := errors.AsType[*transport.Error](err)
-	switch {
-	case !ok:
+	if !ok {
 		return err
-	case answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("%.400v; check the name of the image, and the credentials in the config.json of DOCKER_CONFIG", err)
 	}
-	return fmt.Errorf("%.400v", err)
+	err = fmt.Errorf("%.400v", err)
+	if answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden {
+		err = fmt.Errorf("%v; check the name of the image, and the credentials in the config.json of DOCKER_CONFIG", err)
+	}
+	if answer.StatusCode < http.StatusInternalServerError && answer.StatusCode != http.StatusRequestTimeout {
+		return rejection{err}
+	}
+	return err
 }

@@ -12,12 +12,8 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-const (
-	// checkInterval is how often an Installer looks at each file. It hashes only one that has changed.
-	checkInterval = time.Second
-	// The pause between two downloads of a file doubles up to maxPause.
-	maxPause = 30 * time.Second
-)
+// checkInterval is how often an Installer looks at each file. It hashes only one that has changed.
+const checkInterval = time.Second
 
 // State is the progress of a Download.
 type State struct {
@@ -106,27 +102,27 @@ func (in *Installer) Close() {
 
 func (in *Installer) keepInstalled(ctx context.Context, d Download, j *job) {
 	var nextAttempt time.Time
-	pause := in.checkInterval
+	firstPause := in.checkInterval / 2 // it is doubled before its use
+	pause := firstPause
 	for ctx.Err() == nil {
 		if in.dir.Has(ctx, d) {
 			j.state.Store(&State{})
-			pause = in.checkInterval
+			pause, nextAttempt = firstPause, time.Time{}
 		} else if !time.Now().Before(nextAttempt) {
-			in.attempt(ctx, d, j)
+			pause = nextPause(pause, in.attempt(ctx, d, j))
 			nextAttempt = time.Now().Add(pause)
-			pause = min(2*pause, maxPause)
 		}
 		select {
 		case <-task.Tick(in.checkInterval):
 		case <-j.retry:
-			nextAttempt = time.Time{}
+			pause, nextAttempt = firstPause, time.Time{}
 		case <-ctx.Done():
 		}
 	}
 }
 
 // attempt downloads d once. It logs a failure that differs from the last one.
-func (in *Installer) attempt(ctx context.Context, d Download, j *job) {
+func (in *Installer) attempt(ctx context.Context, d Download, j *job) error {
 	previous := j.state.Load().Err
 	j.state.Store(&State{Busy: true, Err: previous})
 	if previous == nil && ctx.Err() == nil {
@@ -140,4 +136,5 @@ func (in *Installer) attempt(ctx context.Context, d Download, j *job) {
 		in.log.Error("the download of a plugin has failed, will retry", "file", d.File, "error", err)
 	}
 	j.state.Store(&State{Err: err})
+	return err
 }
