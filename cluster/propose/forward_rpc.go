@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/receipt"
@@ -34,7 +35,7 @@ func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 		case lost.terms >= maxLostTerms && f.ownDiskFailedRecently():
 			for _, p := range batch {
 				f.session.fail(p, fsm.Errorf(fsm.Unavailable, "several leaders have failed to store the write, and "+
-					"this node could not write its log: check the disks"))
+					"this node could not write its log: %s", raftlog.Remedy(fmt.Sprint(f.cfg.Raft.Store().Failure()))))
 			}
 			return
 		case !errors.As(err, &refused):

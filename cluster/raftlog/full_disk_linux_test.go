@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -106,4 +107,51 @@ func TestSpareOutlivesARestartOnAFullDisk(t *testing.T) {
 	if o.files.full.Load() {
 		t.Error("got a full disk, want the spare of the earlier process")
 	}
+}
+
+// A follower goes on writing until it needs a segment for which there is no inode.
+func TestLogOpensWithoutFreeInodes(t *testing.T) {
+	t.Parallel()
+	dir, _ := smallDisk(t)
+	limitInodes := func(option string) {
+		if err := syscall.Mount("tmpfs", dir, "tmpfs", syscall.MS_REMOUNT, option); err != nil {
+			t.Fatal(err)
+		}
+	}
+	o := openTestLog(t, dir, 0)
+	o.files.busy.Wait()
+	var usage syscall.Statfs_t
+	if err := syscall.Statfs(dir, &usage); err != nil {
+		t.Fatal(err)
+	}
+	limitInodes(fmt.Sprintf("nr_inodes=%d", usage.Files-usage.Ffree))
+	stored := make(chan uint64)
+	go func(o testLog) {
+		for i := uint64(1); ; i++ {
+			if e := testEntry(i); errors.Join(EnsureChecksum(e), o.StoreLog(e)) != nil {
+				stored <- i - 1
+				return
+			}
+		}
+	}(o)
+	poll.Until(t, "the log waits for an inode", func() bool { return o.Blocked() != nil })
+	o.close()
+	last := <-stored
+
+	for range 2 {
+		o.close()
+		o = openTestLog(t, dir, 0)
+		o.verify(t, 1, last)
+	}
+	done := make(chan error)
+	go func() {
+		e := testEntry(last + 1)
+		done <- errors.Join(EnsureChecksum(e), o.StoreLog(e))
+	}()
+	poll.Until(t, "the write waits for an inode", func() bool { return o.Blocked() != nil })
+	limitInodes("nr_inodes=1000")
+	if err := errors.Join(<-done, o.close()); err != nil {
+		t.Fatal(err)
+	}
+	openTestLog(t, dir, 0).verify(t, 1, last+1)
 }

@@ -168,9 +168,21 @@ func segmentNames(dir string) (names []string, err error) {
 // foreign file for an unknown segment and delete it, or would report it as damage.
 func (s *segmentFiles) ListDir(dir string) ([]string, error) { return segmentNames(dir) }
 
-// Create implements types.VFS. On a full disk the segment begins empty, and its appends use the reserve.
+// Create implements types.VFS.
 func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	path := filepath.Join(dir, name)
+	create := func() (*segmentFile, error) { return s.createSegment(filepath.Join(dir, name), size) }
+	f, err := create()
+	switch {
+	case isDiskFull(err): // the log is being opened or closed, or else createSegment would have waited
+		return &pendingSegment{create: create}, nil
+	case err != nil:
+		return nil, err
+	}
+	return f, nil
+}
+
+// createSegment creates the file of a segment. On a full disk it begins empty, and its appends use the reserve.
+func (s *segmentFiles) createSegment(path string, size uint64) (*segmentFile, error) {
 	var f *os.File
 	err := s.retrier.retry(func() (err error) {
 		if err := s.checkFolder(); err != nil {

@@ -3,8 +3,10 @@ package raftlog
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -313,6 +315,16 @@ func (s *Store) failure() error {
 		return ErrDiskStalled
 	}
 	return s.failures.last()
+}
+
+// Remedy returns what helps against failed writes of logs. It takes the texts of the failures, because
+// other nodes report only those.
+func Remedy(failures ...string) string {
+	lacksDescriptors := func(text string) bool { return strings.Contains(text, syscall.EMFILE.Error()) } // or ENFILE
+	if slices.ContainsFunc(failures, lacksDescriptors) {
+		return "a node has too many open files: raise its limit (ulimit -n, LimitNOFILE)"
+	}
+	return "check the disks"
 }
 
 // Backoff returns for how long the node must not stand for election because of failed writes.

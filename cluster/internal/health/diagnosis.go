@@ -84,8 +84,12 @@ func (o *observation) diagnose() symptom {
 	quorum, leaderless := voters/2+1, o.Status.Leader.ID == ""
 	working, mayWrite := o.countDisks()
 	tooFewDisks := func(disks int) fsm.HealthProblem {
-		return problemf(fsm.CauseNoQuorum, "%d of %d voters can write their logs, %d are needed: check their disks",
-			disks, voters, quorum)
+		failures := []string{o.problem.Reason}
+		for _, in := range o.voters {
+			failures = append(failures, in.Problem.Reason)
+		}
+		return problemf(fsm.CauseNoQuorum, "%d of %d voters can write their logs, %d are needed: %s",
+			disks, voters, quorum, raftlog.Remedy(failures...))
 	}
 	switch leader := o.unreachableLeader(); {
 	case slices.ContainsFunc(o.voters, o.reportsRemoval):
