@@ -36,7 +36,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"os": noName, "io/ioutil": noName, "log/syslog": noName, "plugin": noName, "golang.org/x/sys": noName,
 
 	"github.com/hashicorp/go-secure-stdlib/parseutil": oneOf(`ParseDurationSecond`),
-	"github.com/jackc/pgx":                            oneOf(`Identifier|PgError|\*Pool|\*(Conn)?Config|NewWithConfig|(New)?Frontend`),
+	"github.com/jackc/pgx":                            oneOf(`Identifier|PgError|\*Pool|\*(Conn)?Config|\*?FallbackConfig|NetworkAddress|NewWithConfig|(New)?Frontend`),
 
 	module + "/internal":            noName,
 	module + "/internal/certparse":  oneOf(`.*`),
