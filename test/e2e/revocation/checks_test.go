@@ -31,12 +31,12 @@ func (r *run) admits(s *server, user login) (bool, error) {
 
 // checkLogsIn judges the user of a live lease. It also shows that a later refusal is Grove's work.
 func (r *run) checkLogsIn(l *lease) {
-	admitted, err := r.admits(r.present(), l.user)
+	admitted, err := r.admits(r.present, l.user)
 	if admitted || time.Now().After(l.expires) {
 		return
 	}
 	r.must(err)
-	r.failf("the user of the live %s cannot log in at %s", l.name, r.present().name)
+	r.failf("the user of the live %s cannot log in at %s", l.name, r.present.name)
 }
 
 // observe asks Grove which leases are gone, and judges their users. A lease is gone if its lookup fails, and the
@@ -151,13 +151,13 @@ func (r *run) awaitLockOut(promise string, leases ...*lease) {
 	r.await(promise, func() error {
 		r.observe() // other leases may wait for a repair
 		for _, l := range leases {
-			if admitted, err := r.admits(r.present(), l.user); admitted || err != nil {
+			if admitted, err := r.admits(r.present, l.user); admitted || err != nil {
 				return errors.Join(fmt.Errorf("the user of %s logs in", l.name), err)
 			}
 		}
 		return nil
 	})
-	r.logf("%s refuses the revoked users", r.present().name)
+	r.logf("%s refuses the revoked users", r.present.name)
 }
 
 // settle repairs all faults, and then only watches. All ended leases must be gone within a minute, and brief ones too.
@@ -182,6 +182,27 @@ func (r *run) settle() {
 		}
 	}
 	r.checkGoneUsers()
+	for _, s := range filter(r.servers, (*server).isReplica) {
+		r.checkReplica(s)
+	}
+}
+
+// catchUp ends the lag of a replica. Its replication must still work.
+func (r *run) catchUp(replica *server) {
+	if err := replica.pair.CatchUp(); err != nil {
+		r.failf("%s no longer follows %s: %v", replica.name, replica.partner.name, err)
+	}
+	r.tally["working replications"]++
+}
+
+// checkReplica judges the users of gone leases at a replica, which may admit them only while it lags.
+func (r *run) checkReplica(replica *server) {
+	r.catchUp(replica)
+	for _, l := range r.leases {
+		if l.gone && !l.refusedBy[replica] {
+			r.checkGoneUser(l, replica)
+		}
+	}
 }
 
 // awaitsExpiry reports whether a brief lease is not gone yet, or whether its user would still log in without the renewal.

@@ -87,8 +87,10 @@ func (r *run) timeout() time.Duration {
 	return impatience
 }
 
-// connect points Grove's connection at a server.
+// connect points Grove's connection at a new address of a server.
 func (r *run) connect(s *server) {
+	s.relay = newRelay(r.t, s.Addr())
+	r.present, r.addresses = s, append(r.addresses, s.relay)
 	body := r.dialect.connection(s.relay.address())
 	body["allowed_roles"], body["username"], body["password"] = "*", keeper.name, keeper.password
 	body["username_template"] = userPrefix + "{{random 12 | lowercase}}"

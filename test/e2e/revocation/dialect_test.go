@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/databasetest"
 	"github.com/tokengrove/grove/test/testservices"
 )
 
@@ -34,8 +35,8 @@ type dialect struct {
 
 	accounts []account
 	roles    []role
-	// replicatesUsers is true if a replica gets the users, so that it can take over behind the same address.
-	replicatesUsers bool
+	// replicate gives a server a replica. It is nil if a replica would not get the users.
+	replicate func(testing.TB, *testservices.Database) *databasetest.Pair
 
 	// These are statements of the superuser.
 	schema     string

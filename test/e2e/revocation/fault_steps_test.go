@@ -70,26 +70,18 @@ func (r *run) makeReadOnly(s *server) {
 	r.addFault(s, readOnly, func() { r.administer(s, r.dialect.writable...) })
 }
 
-// promoteCopy starts a writable server with the users and objects of the present one, like a promoted replica.
-func (r *run) promoteCopy() *server {
-	old := r.present()
-	r.administer(old, r.dialect.flush)
-	s := r.addServer(old.Copy(r.t))
-	r.administer(s, r.dialect.writable...)
-	r.logf("%s is a copy of %s", s.name, old.name)
-	return s
-}
-
-// move gives the connection a new address. The old server goes on, turns read-only, or is shut down for good.
+// move gives the connection the address of a copy. The old server goes on, turns read-only, or is shut down for good.
 func (r *run) move() {
-	old := r.present()
+	old := r.present
 	// Grove cannot know of the copy before the connection names it, so the old server confirms nothing until then.
 	release := old.relay.hold()
 	if r.hasLiveLease() && r.oneIn(3) {
 		r.revokeOne(pick(r.rng, r.liveLeases()), false) // this attempt begins before the move, and ends after it
 	}
-	s := r.promoteCopy()
-	s.relay = newRelay(r.t, s.Addr())
+	r.administer(old, r.dialect.flush)
+	s := r.addServer(old.Copy(r.t))
+	r.administer(s, r.dialect.writable...)
+	r.logf("%s is a copy of %s", s.name, old.name)
 	r.connect(s)
 	release()
 	if !old.works() {
@@ -99,6 +91,9 @@ func (r *run) move() {
 	case 0:
 		r.makeReadOnly(old)
 	case 1:
+		if old.partner != nil {
+			return // its replica would keep the users for ever
+		}
 		old.Stop()
 		r.addFault(old, shutDown, func() { r.forgetAddress(old) })
 	}
@@ -106,7 +101,7 @@ func (r *run) move() {
 
 // forgetAddress tells Grove that a server is gone for good. A server binary without that route may ignore it.
 func (r *run) forgetAddress(s *server) {
-	number := fmt.Sprint(slices.Index(r.addresses(), s.relay))
+	number := fmt.Sprint(slices.Index(r.addresses, s.relay))
 	r.await("Grove forgets an address", func() error {
 		response := r.call(patience, http.MethodPost, "database/forget-address/shop", r.cluster.Root, object{"number": number})
 		r.logf("forget the address %s: %s", number, describe(response))
@@ -116,26 +111,6 @@ func (r *run) forgetAddress(s *server) {
 		return nil // after a refusal, the revocations must end all the same
 	})
 	s.retired = true
-}
-
-// addresses returns the addresses that the connection has had, in the order in which Grove numbers them.
-func (r *run) addresses() (all []*relay) {
-	for _, s := range r.servers {
-		all = append(all, s.relay)
-	}
-	return slices.Compact(all)
-}
-
-// switchOver leads new connections to a promoted copy. The open ones stay at the old server, which is read-only.
-// A real one would follow the new server, so it is no longer judged, and no revocation may be under way there.
-func (r *run) switchOver() {
-	r.settle()
-	old := r.present()
-	r.administer(old, r.dialect.readOnly(r.t)...)
-	s := r.promoteCopy()
-	s.relay, old.retired = old.relay, true
-	s.relay.redirect(s.Addr())
-	r.logf("new connections reach %s", s.name)
 }
 
 func (r *run) loseNode() {
@@ -201,11 +176,11 @@ func (r *run) loseNodeInTransaction() {
 	if r.oneIn(3) {
 		victims = append(victims, r.issueOf(role, longTTL))
 		n = r.leader()
-		t = r.present().relay.setTrap(r.dialect.revoking)
+		t = r.present.relay.setTrap(r.dialect.revoking)
 		r.revokeOne(victims[1], false)
 	} else {
 		holder := r.anyToken()
-		t = r.present().relay.setTrap(r.dialect.creating)
+		t = r.present.relay.setTrap(r.dialect.creating)
 		var request sync.WaitGroup
 		defer request.Wait()
 		ctx, cancel := context.WithCancel(r.t.Context())

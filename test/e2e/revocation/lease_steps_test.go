@@ -43,7 +43,7 @@ func (r *run) issueOf(role role, ttl time.Duration) *lease {
 	l := &lease{name: fmt.Sprintf("lease %d", len(r.leases)+1), token: r.anyToken(), expires: time.Now().Add(ttl)}
 	l.firstExpiry = l.expires
 	var response grovetest.Response
-	if r.present().works() {
+	if r.present.works() {
 		response = r.insist(http.MethodGet, path, l.token.value, nil)
 	} else if response = r.call(impatience, http.MethodGet, path, l.token.value, nil); !succeeded(response) {
 		r.logf("%s reads %s: %s", l.token.name, path, describe(response))
@@ -55,7 +55,7 @@ func (r *run) issueOf(role role, ttl time.Duration) *lease {
 	r.leases = append(r.leases, l)
 	r.logf("%s gets %s: %s, with the user %s", l.token.name, l.name, l.id, l.user.name)
 	r.checkLogsIn(l)
-	if ttl == longTTL && r.present().works() {
+	if ttl == longTTL && r.present.works() {
 		r.actAsUser(l, role)
 	}
 	return l
@@ -65,20 +65,20 @@ func (r *run) issueOf(role role, ttl time.Duration) *lease {
 func (r *run) actAsUser(l *lease, role role) {
 	if r.dialect.objects != nil && !role.isAdministrator && r.oneIn(2) {
 		create, use := r.dialect.objects(strings.ReplaceAll(l.name, " ", "_"))
-		_, err := r.dialect.runAs(r.present().Database, l.user, create)
+		_, err := r.dialect.runAs(r.present.Database, l.user, create)
 		r.must(err)
 		l.objects = use
 		r.logf("the user of %s owns objects", l.name)
-		r.checkRights(l, r.present())
+		r.checkRights(l, r.present)
 	}
 	if r.oneIn(2) {
-		s, err := r.dialect.logIn(r.present().Addr(), l.user)
+		s, err := r.dialect.logIn(r.present.Addr(), l.user)
 		r.must(err)
 		r.t.Cleanup(s.close)
 		statement := pick(r.rng, r.dialect.sessionStarts)
 		_, err = s.run(statement)
 		r.must(err)
-		l.session, l.sessionAt = s, r.present()
+		l.session, l.sessionAt = s, r.present
 		r.logf("the user of %s keeps a session after %q", l.name, statement)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/tokengrove/grove/test/databasetest"
 	"github.com/tokengrove/grove/test/testservices"
 )
 
@@ -53,7 +54,7 @@ func mariaDB() *dialect {
 			{name: "two-hosts", creation: createAt("127.0.0.%", "%")},
 			{name: "own-drop", creation: createAt("127.%"), revocation: []string{`DROP USER '{{name}}'@'127.%'`}},
 		},
-		replicatesUsers: true,
+		replicate: databasetest.ReplicateMariaDB,
 		schema: `CREATE DATABASE shop; CREATE TABLE shop.orders (n int);
 			CREATE DATABASE office; CREATE TABLE office.payroll (n int);
 			CREATE USER visitor IDENTIFIED BY 'daisy'; GRANT SELECT, EXECUTE ON shop.* TO visitor;

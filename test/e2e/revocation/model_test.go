@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/test/databasetest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/testservices"
 )
@@ -22,6 +23,11 @@ type model struct {
 	servers []*server       // in the order of their start
 	lost    *grovetest.Node // nil while all nodes run
 	repairs []func()        // one for each present fault
+
+	// present is the primary at the connection's address.
+	present *server
+	// addresses are those that the connection has had, in the order in which Grove numbers them.
+	addresses []*relay
 
 	lastUnanswered time.Time // of the last creation whose result is unknown
 }
@@ -71,29 +77,38 @@ const (
 	cutOff   fault = "cut off"
 	readOnly fault = "read-only"
 	shutDown fault = "shut down"
+	lagging  fault = "lagging"
+	// The address of a balanced server also leads to its replica, or only there.
+	balanced fault = "behind a balancer"
 )
 
 type server struct {
 	*testservices.Database
 	name  string
-	relay *relay // its address for Grove; the test logs in directly
+	relay *relay // its latest address for Grove, which a replica may lack; the test logs in directly
 	fault fault  // "" if it has none
 	// retired servers are at no address that Grove must try, so they are not judged.
 	retired bool
+
+	// A primary and its replica share the pair, and each is the partner of the other. Both are nil without a replica.
+	pair    *databasetest.Pair
+	partner *server
 }
 
 func (s *server) works() bool { return s.fault == "" }
 
-// present returns the server at the connection's address.
-func (m *model) present() *server { return m.servers[len(m.servers)-1] }
+func (s *server) isReplica() bool { return s.pair != nil && s.pair.Replica == s.Database }
 
-func (m *model) workingServers() []*server {
-	return filter(m.servers, func(s *server) bool { return !s.retired && s.works() })
+// primaries includes those at earlier addresses.
+func (m *model) primaries() []*server {
+	return filter(m.servers, func(s *server) bool { return !s.retired && !s.isReplica() })
 }
 
-// judgedServers returns the servers at which the test can try to log in.
+func (m *model) workingServers() []*server { return filter(m.primaries(), (*server).works) }
+
+// judgedServers returns the primaries at which the test can try to log in.
 func (m *model) judgedServers() []*server {
-	return filter(m.servers, func(s *server) bool { return !s.retired && s.fault != paused && s.fault != shutDown })
+	return filter(m.primaries(), func(s *server) bool { return s.fault != paused && s.fault != shutDown })
 }
 
 func (m *model) databasesWork() bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/tokengrove/grove/test/databasetest"
 	"github.com/tokengrove/grove/test/testservices"
 )
 
@@ -49,7 +50,7 @@ func postgreSQL() *dialect {
 			}},
 			{name: "deputy", creation: []string{createUser + ", keeper"}, isAdministrator: true},
 		},
-		replicatesUsers: true,
+		replicate: databasetest.ReplicatePostgreSQL,
 		schema: `CREATE ROLE shop; CREATE ROLE shop_owner; CREATE ROLE visitor LOGIN PASSWORD 'daisy';
 			CREATE TABLE orders (n int); CREATE TABLE payroll (n int);
 			GRANT SELECT ON orders TO shop; GRANT CREATE ON SCHEMA public TO shop, shop_owner`,

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// relay is an address at which Grove reaches a database. It can delay, reset and silence connections.
+// relay is an address at which Grove reaches a database. It can delay, reset, silence and balance connections.
 type relay struct {
 	listener net.Listener
 	ctx      context.Context // ends with the seed
@@ -16,7 +16,8 @@ type relay struct {
 
 	mu      sync.Mutex
 	changed *sync.Cond // signals the end of a hold, of a silence or of ctx
-	target  string
+	targets []string   // new connections take turns among them
+	turn    int
 	holds   int
 	resets  bool
 	trap    *trap // nil unless one is set
@@ -46,7 +47,7 @@ func newRelay(t *testing.T, target string) *relay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay{listener: listener, ctx: t.Context(), target: target, links: map[*link]bool{}}
+	r := &relay{listener: listener, ctx: t.Context(), targets: []string{target}, links: map[*link]bool{}}
 	r.changed = sync.NewCond(&r.mu)
 	r.workers.Go(r.accept)
 	t.Cleanup(func() {
@@ -67,8 +68,15 @@ func (r *relay) update(change func()) {
 	r.changed.Broadcast()
 }
 
-// redirect leads new connections to another server.
-func (r *relay) redirect(target string) { r.update(func() { r.target = target }) }
+// redirect leads new connections to other servers.
+func (r *relay) redirect(targets ...string) { r.update(func() { r.targets = targets }) }
+
+// rebalance is like redirect, and closes the open connections.
+func (r *relay) rebalance(targets ...string) {
+	repair := r.reset()
+	r.redirect(targets...)
+	repair()
+}
 
 // hold delays all data until release is called, as TCP does during a short partition.
 func (r *relay) hold() (release func()) {
@@ -111,7 +119,8 @@ func (r *relay) connect(client net.Conn) {
 		client.Close()
 		return
 	}
-	server, err := net.Dial("tcp", r.target)
+	r.turn++
+	server, err := net.Dial("tcp", r.targets[r.turn%len(r.targets)])
 	if err != nil {
 		client.Close()
 		return

@@ -118,7 +118,6 @@ func newRun(t *testing.T, d *dialect, seed uint64) *run {
 func (r *run) setUp(template *testservices.Database) {
 	r.begin(fmt.Sprintf("start %s, with Grove's account as %s", r.dialect.name, r.account.name))
 	first := r.addServer(template.Copy(r.t))
-	first.relay = newRelay(r.t, first.Addr())
 	r.administer(first, r.account.create)
 
 	binary, err := e2etest.Build()

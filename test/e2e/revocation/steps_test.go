@@ -2,8 +2,8 @@ package revocation
 
 import "slices"
 
-// maxServers limits the moves of a seed, because starting a server is its most expensive step.
-const maxServers = 3
+// maxPrimaries limits the moves of a seed, because starting a server is its most expensive step.
+const maxPrimaries = 3
 
 type step struct {
 	name     string
@@ -23,18 +23,21 @@ var steps = []step{
 		return r.hasLiveLease() && !r.databasesWork()
 	}, (*run).revokeImpatiently},
 	{"revoke while an earlier address fails", 4, func(r *run) bool {
-		return r.hasLiveLease() && r.present().works() && !r.databasesWork()
+		return r.hasLiveLease() && r.present.works() && !r.databasesWork()
 	}, (*run).revokeDespiteEarlierAddress},
 
 	{"pause a database", 1, (*run).hasWorkingServer, (*run).pause},
 	{"cut a database off", 2, (*run).hasWorkingServer, (*run).cutOff},
 	{"turn a database read-only", 2, (*run).hasWorkingServer, (*run).turnReadOnly},
 	{"move the database", 3, func(r *run) bool {
-		return len(r.servers) < maxServers && r.present().fault != paused
+		// Behind a balancer, the earlier address might never lead to the old primary again.
+		return len(r.primaries()) < maxPrimaries && r.present.fault != paused && r.present.fault != balanced
 	}, (*run).move},
-	{"switch over behind one address", 1, func(r *run) bool {
-		return len(r.servers) < maxServers && r.dialect.replicatesUsers && len(r.repairs) == 0
-	}, (*run).switchOver},
+	{"let the replica lag", 1, (*run).canUseReplica, (*run).lag},
+	{"balance between the primary and its replica", 1, (*run).canUseReplica, (*run).balance},
+	{"revoke at a lagging replica", 3, (*run).canUseReplica, (*run).revokeAtLaggingReplica},
+	{"switch over behind one address", 2, (*run).canSwitchOver, (*run).switchOverBehindAddress},
+	{"switch over to another address", 4, (*run).canSwitchOver, (*run).switchOverToNewAddress},
 	{"lose a node", 1, func(r *run) bool { return r.lost == nil }, (*run).loseNode},
 	{"lose a node inside a transaction", 3, func(r *run) bool { return len(r.repairs) == 0 }, (*run).loseNodeInTransaction},
 	{"repair one fault", 2, func(r *run) bool { return len(r.repairs) > 0 }, (*run).repairOne},
