@@ -244,7 +244,6 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 	if err != nil {
 		return err
 	}
-	user.Home.Age = rq.Now.Sub(l.Issued)
 	var mu sync.Mutex
 	forget := fmt.Sprintf("grove write %sforget-address/%s number=", rq.Mount.Path, user.DB)
 	drop := func(at address, x Database) (err error) {

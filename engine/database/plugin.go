@@ -115,12 +115,10 @@ type LocalUsers interface {
 	DropFrom(ctx context.Context, name string, home Home) error
 }
 
-// Home is the server that has created a user. The leases of earlier releases have only the Age.
+// Home is the server that has created a user. It is empty in the leases of earlier releases.
 type Home struct {
 	Instance string `json:"instance"`
 	Servers  int    `json:"servers,omitempty"` // counts the home, its primary and its replicas; 0: unknown
-	// Age is the time since the creation. A younger server is not the home, even if the Instance is unknown.
-	Age time.Duration `json:"-"`
 }
 
 // HomeIDLength is the length of a Home.Instance, which tells it from the number of an earlier address.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -172,81 +172,110 @@ func TestOneStepForgetsAFormerPrimary(t *testing.T) {
 	p.wantRevocation(two, "")
 }
 
-func TestRestartEndsALeaseWithANoticeUnlessTheAccountMayAsk(t *testing.T) {
+func TestLeaseOfAMissingUserStaysUntilTheAccountMayAsk(t *testing.T) {
 	p := newPair(t)
 	u := p.issue()
 	p.failover() // without replication, the second server is like the first one after a restart
 	p.run(p.second, "ACL", "SETUSER", p.second.Username, "-info")
-	p.Warns("config/c", nil, "+info")
-	p.wantRevocation(u, "")
+	p.wantRevocation(u, "grant +info")
 	p.wantRevocation(p.issue(), "")
 	p.run(p.second, "ACL", "SETUSER", p.second.Username, "+info")
 	p.wantRevocation(u, "")
-	if got := u.lease.Notices; len(got) != 1 || !strings.Contains(got[0], "grant +info") {
-		t.Errorf("got the notices %q, want one that asks for +info", got)
+}
+
+// restart ends a server without a save, and starts it with its files.
+func (p *pair) restart(at *testservices.Database) {
+	at.Stop()
+	at.Restart(p.T)
+}
+
+func TestRevokedUserStaysGoneAfterARestart(t *testing.T) {
+	for name, disturb := range map[string]func(*pair){
+		"saved":                        func(*pair) {},
+		"with statistics that are new": func(p *pair) { p.run(p.first, "CONFIG", "RESETSTAT") },
+		"loaded at a restart":          func(p *pair) { p.restart(p.first) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPair(t)
+			var users []issued
+			for range 2 * maxConnections {
+				users = append(users, p.issue())
+			}
+			p.run(p.first, "CONFIG", "REWRITE")
+			disturb(p)
+			var revocations sync.WaitGroup
+			for _, u := range users {
+				request := p.Request(engine.Write, "", engine.Values{})
+				revocations.Go(func() {
+					if err := p.engine.Revoke(p.Context(), request, u.lease); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			revocations.Wait()
+			p.restart(p.first)
+			for _, u := range users {
+				p.wantLogin(p.first, u.name, u.password, false)
+			}
+		})
 	}
 }
 
-func TestRevokedUserLeavesTheFileThatASentinelHasWritten(t *testing.T) {
+func TestRevocationStaysOpenUntilTheUsersAreSaved(t *testing.T) {
 	p := newPair(t)
-	_, path, _ := strings.Cut(p.run(p.first, "INFO", "server"), "config_file:")
-	path, _, _ = strings.Cut(path, "\r")
-	wantSaved := func(u issued, want bool) {
-		t.Helper()
-		if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), u.name) != want {
-			t.Errorf("got %q and %v, want %s in it: %v", text, err, u.name, want)
-		}
-	}
-	live := p.issue()
+	u := p.issue()
 	p.run(p.first, "CONFIG", "REWRITE")
-	later := p.issue()
-	p.wantRevocation(live, "")
-	wantSaved(live, false)
-	p.wantRevocation(later, "")
-	wantSaved(later, false)
-
-	p.run(p.first, "CONFIG", "RESETSTAT") // as if nobody had saved
-	live = p.issue()
-	p.wantRevocation(p.issue(), "")
-	wantSaved(live, false)
-}
-
-// A server that has not created the user has loaded it from a file, whatever the lease knows about its home.
-func TestRevokedUserLeavesTheFileOfAnotherServer(t *testing.T) {
-	p := newPair(t)
-	_, path, _ := strings.Cut(p.run(p.second, "INFO", "server"), "config_file:")
-	path, _, _ = strings.Cut(path, "\r")
-	moved, old := p.issue(), p.issue()
-	old.lease.Issued = p.Now.Add(-time.Hour)
-	old.lease.Internal = regexp.MustCompile(`,"home":\{.*?\}`).ReplaceAll(old.lease.Internal, nil)
-	p.Write("config/c", engine.Values{"port": int64(p.second.Port), "password": p.second.Password})
-	for _, u := range []issued{moved, old} {
-		p.run(p.second, "ACL", "SETUSER", u.name, "on", ">"+u.password)
-		p.run(p.second, "CONFIG", "REWRITE")
-		p.run(p.second, "CONFIG", "RESETSTAT") // as after a restart
-		p.wantRevocation(u, "")
-		if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), u.name) {
-			t.Errorf("got %q and %v, want a file without %s", text, err, u.name)
-		}
+	p.restart(p.first) // the server is no longer the home, and a second attempt finds no user
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "-config")
+	for range 2 {
+		p.wantRevocation(u, "+config|rewrite")
+		p.wantLogin(p.first, u.name, u.password, false)
 	}
+	p.issue()
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "+config|rewrite")
+	p.wantRevocation(u, "")
+	p.restart(p.first)
+	p.wantLogin(p.first, u.name, u.password, false)
 }
 
-func TestRotatedPasswordsSurviveAFailover(t *testing.T) {
+func TestRevocationStaysOpenWhileAReplicaCannotSave(t *testing.T) {
+	p := newPair(t)
+	u := p.issue()
+	u.lease.Internal = regexp.MustCompile(`,"home":\{.*?\}`).ReplaceAll(u.lease.Internal, nil) // as in earlier releases
+	p.failover()
+	p.replicate(p.second, p.first)
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "-config")
+	p.wantRevocation(u, "cannot save the users")
+}
+
+func TestAnotherNodeOfARedisClusterEndsNoLease(t *testing.T) {
+	p := newPair(t)
+	joinCluster(t, p.first)
+	joinCluster(t, p.second)
+	u := p.issue()
+	p.present.Store(p.second)
+	p.wantRevocation(u, "another node of a Redis Cluster")
+	p.present.Store(p.first)
+	p.run(p.second, "CLIENT", "KILL", "TYPE", "normal")
+	p.wantRevocation(u, "")
+	p.wantLogin(p.first, u.name, u.password, false)
+}
+
+func TestRotatedPasswordsSurviveRestartsAndAFailover(t *testing.T) {
 	p := newPair(t)
 	p.replicate(p.first, p.second)
-	p.run(p.first, "ACL", "SETUSER", "shared", "on", ">initial")
-	p.run(p.second, "ACL", "SETUSER", "shared", "on", ">initial")
-	p.run(p.first, "ACL", "SETUSER", "separate", "on", ">initial")
-	p.run(p.second, "ACL", "SETUSER", "separate", "on", ">its own")
-	for _, name := range []string{"shared", "separate"} {
-		p.Write("static-roles/"+name, engine.Values{"db_name": "c", "username": name, "rotation_period": time.Hour})
+	p.run(p.first, "ACL", "SETUSER", "app", "on", ">initial")
+	p.run(p.second, "ACL", "SETUSER", "app", "on", ">outdated") // the replica has missed a rotation
+	p.Write("static-roles/app", engine.Values{"db_name": "c", "username": "app", "rotation_period": time.Hour})
+	p.Write("rotate-root/c", nil)
+	p.Write("rotate-root/c", nil)
+	password := p.Must(engine.Read, "static-creds/app", nil)["password"].(string)
+	for _, at := range []*testservices.Database{p.first, p.second} {
+		p.restart(at)
+		p.wantLogin(at, "app", password, true)
+		p.wantLogin(at, "app", "outdated", false)
+		p.wantLogin(at, at.Username, at.Password, false)
 	}
-	p.Write("rotate-root/c", nil)
-	p.Write("rotate-root/c", nil)
 	p.failover()
-	p.wantLogin(p.second, "shared", p.Must(engine.Read, "static-creds/shared", nil)["password"].(string), true)
-	p.wantLogin(p.second, "shared", "initial", false)
-	p.wantLogin(p.second, "separate", "its own", true)
-	p.wantLogin(p.second, p.second.Username, p.second.Password, true)
 	p.issue()
 }

@@ -1,54 +1,34 @@
 package redis
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"net"
 	"strings"
-	"time"
-
-	client "github.com/gomodule/redigo/redis"
 
 	"github.com/tokengrove/grove/engine/database"
-	"github.com/tokengrove/grove/engine/remote"
 )
 
+// The values of info.mode that Grove does not support.
+const clusterMode, sentinelMode = "cluster", "sentinel"
+
 // info is the answer to INFO for some sections.
-type info struct {
-	text   string
-	denied bool // the account lacks the right
-}
+type info struct{ text string }
 
-// info requests sections in one round trip. Some proxies and hosted servers lack the command, so a refusal is
-// no error.
-func (c conn) info(sections ...string) (info, error) {
-	answers, err := c.sendWithInfo(nil, sections)
-	return infoOf(answers), err
-}
-
-// sendWithInfo sends an ACL subcommand, if any, and INFO for each section. The answers include refusals.
-func (c conn) sendWithInfo(acl []any, sections []string) ([]any, error) {
-	if acl != nil {
-		_ = c.Send("ACL", acl...) // do reports a broken connection
-	}
+// info requests sections in one round trip. A refusal is no error and leaves the section out, so that an account
+// without the right still issues users.
+func (c conn) info(sections ...string) (i info, err error) {
 	for _, section := range sections {
-		_ = c.Send("INFO", section) // Redis 6 takes only one
+		_ = c.Send("INFO", section) // Redis 6 takes only one; do reports a broken connection
 	}
 	answers, err := c.do("")
 	all, _ := answers.([]any)
-	return all, err
-}
-
-func infoOf(answers []any) (i info) {
-	for _, answer := range answers {
-		switch answer := answer.(type) {
-		case []byte:
-			i.text += "\n" + string(answer)
-		case client.Error:
-			i.denied = i.denied || strings.HasPrefix(string(answer), "NOPERM")
+	for _, answer := range all {
+		if text, ok := answer.([]byte); ok {
+			i.text += "\n" + string(text)
 		}
 	}
-	return i
+	return i, err
 }
 
 // field returns the value of a line, or "".
@@ -66,24 +46,11 @@ func (i info) instance() string {
 	return ""
 }
 
-// isYoungerThan reports whether the server has certainly started within that time. It counts whole seconds.
-func (i info) isYoungerThan(age time.Duration) bool {
-	uptime, err := time.ParseDuration(i.field("uptime_in_seconds") + "s")
-	return err == nil && uptime+time.Second < age
-}
+// mode is "standalone" for a primary or a replica. Valkey has its own name for the field.
+func (i info) mode() string { return cmp.Or(i.field("redis_mode"), i.field("server_mode")) }
 
 // wasPromoted reports whether the server continues the replication of another one.
 func (i info) wasPromoted() bool { return strings.Trim(i.field("master_replid2"), "0") != "" }
-
-// hasRun reports whether a subcommand has succeeded since the server's start. Redis 6 does not count them.
-func (i info) hasRun(command string) bool {
-	counts := map[string]string{}
-	for pair := range strings.SplitSeq(i.field("cmdstat_"+command), ",") {
-		name, count, _ := strings.Cut(pair, "=")
-		counts[name] = count
-	}
-	return counts["calls"] != counts["failed_calls"]
-}
 
 // replicas returns the addresses in lines such as "slave0:ip=10.0.0.2,port=6379,state=online,offset=1,lag=0".
 func (i info) replicas() (addresses []string) {
@@ -123,35 +90,4 @@ func (s *server) Home(ctx context.Context) (home database.Home, err error) {
 func (s *server) Instance(ctx context.Context) string {
 	home, _ := s.Home(ctx) // an error leaves the instance unknown
 	return home.Instance
-}
-
-// MissingRights implements database.RightsChecker.
-func (s *server) MissingRights(ctx context.Context) (missing []string) {
-	var state info
-	_ = s.withConn(ctx, func(c conn) (err error) { // an error leaves the rights unknown
-		if state, err = c.info("server", "replication"); err != nil || len(state.peers()) == 0 {
-			return err
-		}
-		answer, err := client.String(c.acl("DRYRUN", s.account, "CONFIG", "REWRITE"))
-		if err == nil && answer != "OK" {
-			missing = append(missing, "Grove's account cannot remove the users that a Sentinel saves: "+
-				"it needs +config|rewrite")
-		}
-		return nil
-	})
-	if state.denied {
-		return []string{"Grove's account cannot find a user after a failover or a restart: it needs +info"}
-	}
-	if strings.Contains(state.text, "_mode:sentinel\r") { // redis_mode, or server_mode in Valkey
-		return []string{"Grove's account is at a Sentinel, whose users cannot log in at Redis: " +
-			"use an address that leads to the primary"}
-	}
-	ctx, cancel := remote.AllReplicas.Start(ctx)
-	defer cancel()
-	for _, addr := range state.peers() {
-		if err := s.withPeer(ctx, addr, func(conn) error { return nil }); err != nil {
-			return append(missing, fmt.Sprintf("Grove's account cannot log in at %s, as it must after a failover: %v", addr, err))
-		}
-	}
-	return missing
 }

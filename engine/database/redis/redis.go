@@ -2,7 +2,7 @@
 //
 // Each creation statement is an ACL rule or a JSON array of them; other statements are ignored.
 // Dropping a user closes its connections. The server keeps users in memory, so a restart loses
-// those created since its ACLs were last saved.
+// those created since its ACLs were last saved. Each revocation and rotation saves them.
 //
 // Redis does not replicate users. After a failover, a revocation therefore looks for the user at the
 // other servers that INFO names; see DropFrom. SetPassword changes the replicas too.
@@ -21,10 +21,8 @@ import (
 	"errors"
 	"net"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	client "github.com/gomodule/redigo/redis"
@@ -85,7 +83,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 		return nil, engine.Invalid("username and password are required, for a user that may run ACL commands")
 	}
 	s := &server{
-		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), account: c.Username,
+		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), saver: newSaver(),
 		options: []client.DialOption{client.DialUsername(c.Username), client.DialPassword(c.Password)},
 	}
 	s.fresh = &client.Pool{DialContext: s.dial, MaxActive: maxConnections, Wait: true}
@@ -138,12 +136,10 @@ func withTLS(dial dialFunc, conf *tls.Config) dialFunc {
 // server implements database.Database.
 type server struct {
 	addr    string
-	account string // the engine's username
 	options []client.DialOption
 	fresh   *client.Pool // keeps no connection
 	recent  *client.Pool // for Drop
-
-	lastLook atomic.Pointer[look]
+	saver   *saver
 }
 
 // Close implements database.Database.
@@ -201,14 +197,10 @@ func (s *server) Renew(context.Context, string, time.Time, []string) error { ret
 // SetPassword implements database.Database. It also changes the user at the replicas, or a failover would
 // bring the old password back. A replica that fails is left out: the primary already has the new password.
 func (s *server) SetPassword(ctx context.Context, name, password string, _ []string) error {
-	var earlier, replicas []string
-	err := s.withConn(ctx, func(c conn) (err error) {
-		if earlier, err = c.passwordHashes(name); err != nil { // SETUSER would create a missing user
-			return err
-		}
-		state, _ := c.info("replication") // MissingRights reports a refusal
+	var replicas []string
+	err := s.withConn(ctx, func(c conn) error {
+		state, err := c.setPassword(name, password)
 		replicas = state.replicas()
-		_, err = c.acl("SETUSER", name, "resetpass", ">"+password)
 		return err
 	})
 	if err != nil {
@@ -217,27 +209,12 @@ func (s *server) SetPassword(ctx context.Context, name, password string, _ []str
 	ctx, cancel := remote.AllReplicas.Start(ctx)
 	defer cancel()
 	for _, addr := range replicas {
-		_ = s.withPeer(ctx, addr, func(c conn) error { return s.replacePassword(c, name, earlier, password) })
+		_ = s.withPeer(ctx, addr, func(c conn) error {
+			_, err := c.setPassword(name, password)
+			return err
+		})
 	}
 	return nil
-}
-
-// replacePassword changes a user at a replica, if it has one of the earlier password hashes of the primary.
-// Otherwise the replica's user is managed separately.
-func (s *server) replacePassword(c conn, name string, earlier []string, password string) error {
-	hashes, err := c.passwordHashes(name)
-	if err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(hashes, func(hash string) bool { return slices.Contains(earlier, hash) }) {
-		return nil
-	}
-	rules := []any{"SETUSER", name, "resetpass"}
-	if name == s.account {
-		rules = append(rules, "#"+hashes[0]) // another connection may use the replica's oldest password
-	}
-	_, err = c.acl(append(rules, ">"+password)...)
-	return err
 }
 
 // conn is a connection with the context of one call.
@@ -258,23 +235,23 @@ func (c conn) do(command string, args ...any) (any, error) {
 // acl sends an ACL subcommand.
 func (c conn) acl(args ...any) (any, error) { return c.do("ACL", args...) }
 
-// passwordHashes returns those of an existing user, the oldest first.
-func (c conn) passwordHashes(name string) ([]string, error) {
-	found, err := c.acl("GETUSER", name)
+// setPassword changes an existing user at one server, and saves it so that a restart keeps the password.
+func (c conn) setPassword(name, password string) (state info, err error) {
+	found, err := c.acl("GETUSER", name) // SETUSER would create a missing user
 	if err != nil {
-		return nil, err
+		return state, err
 	}
 	if found == nil {
-		return nil, engine.Invalid("the database has no user %q", name)
+		return state, engine.Invalid("the database has no user %q", name)
 	}
-	pairs, _ := found.([]any)
-	for i := 0; i+1 < len(pairs); i += 2 {
-		if key, _ := client.String(pairs[i], nil); key == "passwords" {
-			hashes, _ := client.Strings(pairs[i+1], nil) // another form only leaves the replicas out
-			return hashes, nil
-		}
+	if state, err = c.info("server", "replication"); err != nil {
+		return state, err
 	}
-	return nil, nil
+	if _, err = c.acl("SETUSER", name, "resetpass", ">"+password); err != nil {
+		return state, err
+	}
+	_ = c.saveUsers(state) // the password has changed all the same; MissingRights reports a refusal
+	return state, nil
 }
 
 func (s *server) dial(ctx context.Context) (client.Conn, error) {

@@ -26,7 +26,7 @@ func redis() *dialect {
 		},
 		accounts: []account{
 			{name: "a superuser", create: `ACL SETUSER keeper on >tulip ~* &* +@all`},
-			{name: "that of a hosted database", create: `ACL SETUSER keeper on >tulip +acl +ping +info`},
+			{name: "that of the guide", create: `ACL SETUSER keeper on >tulip +acl +ping +info +config|rewrite`},
 		},
 		roles: []role{
 			{name: "reader", creation: []string{`["~app:*", "+@read", "+ping"]`}},
