@@ -3,9 +3,11 @@ package redis
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm"
 )
 
 // MissingRights implements database.RightsChecker. It revokes a user that does not exist, at the server and its peers.
@@ -17,17 +19,23 @@ func (s *server) MissingRights(ctx context.Context) (missing []string) {
 		}
 		return err
 	})
+	if len(missing) > 0 {
+		return missing
+	}
 	ctx, cancel := remote.AllReplicas.Start(ctx)
 	defer cancel()
 	for _, addr := range state.peers() {
-		if len(missing) > 0 {
-			break
-		}
-		if err := s.withPeer(ctx, addr, conn.tryRevocation); err != nil {
+		if err := s.withPeer(ctx, addr, conn.tryRevocation); isRefusal(err) {
 			return []string{fmt.Sprintf("Grove's account cannot revoke users at %s, as it must after a failover: %v", addr, err)}
 		}
 	}
-	return missing
+	return nil
+}
+
+// isRefusal is false for a server that does not answer, which says nothing about the account.
+func isRefusal(err error) bool {
+	refusal, ok := errors.AsType[*fsm.Error](err)
+	return ok && refusal.Code == fsm.Invalid
 }
 
 func (c conn) missingRights(state info) (missing []string) {
@@ -42,7 +50,7 @@ func (c conn) missingRights(state info) (missing []string) {
 	if state.instance() == "" {
 		missing = append(missing, "Grove's account cannot find a user after a failover or a restart: it needs +info")
 	}
-	if err := c.tryRevocation(); err != nil {
+	if err := c.tryRevocation(); isRefusal(err) {
 		missing = append(missing, fmt.Sprintf("Grove's account cannot revoke users: %v", err))
 	}
 	return missing

@@ -95,3 +95,10 @@ func TestMissingRights(t *testing.T) {
 		})
 	}
 }
+
+func TestMissingRightsAtAReplica(t *testing.T) {
+	p := newPair(t)
+	p.replicate(p.first, p.second)
+	p.run(p.second, "ACL", "SETUSER", p.second.Username, "-config")
+	p.Warns("config/c", nil, "cannot revoke users at "+p.second.Addr())
+}
