@@ -17,7 +17,6 @@ type relay struct {
 	mu      sync.Mutex
 	changed *sync.Cond // signals the end of a hold, of a silence or of ctx
 	targets []string   // new connections take turns among them
-	turn    int
 	holds   int
 	resets  bool
 	trap    *trap // nil unless one is set
@@ -119,8 +118,9 @@ func (r *relay) connect(client net.Conn) {
 		client.Close()
 		return
 	}
-	r.turn++
-	server, err := net.Dial("tcp", r.targets[r.turn%len(r.targets)])
+	target := r.targets[0]
+	r.targets = append(r.targets[1:], target)
+	server, err := net.Dial("tcp", target)
 	if err != nil {
 		client.Close()
 		return

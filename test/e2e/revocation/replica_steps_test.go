@@ -41,7 +41,7 @@ func (r *run) balance() {
 	r.addFault(primary, balanced, func() { primary.relay.rebalance(primary.Addr()) })
 }
 
-// revokeAtLaggingReplica revokes users that the replica has never seen. A balancer gives it one of them at least.
+// revokeAtLaggingReplica revokes users that the replica has never seen. It gets the next connection.
 func (r *run) revokeAtLaggingReplica() {
 	r.lag()
 	role := pick(r.rng, r.dialect.roles)
