@@ -112,7 +112,7 @@ func (r *run) checkGoneUser(l *lease, s *server) {
 		r.failf("%s is gone, and its user logs in at %s", l.name, s.name)
 	}
 	r.tally["refused logins"]++
-	if l.sessionAt == s && !r.account.seesNoSessions {
+	if l.sessionAt == s {
 		if _, err := l.session.run(r.dialect.ping); err == nil {
 			r.failf("%s is gone, and its user keeps a session at %s", l.name, s.name)
 		}

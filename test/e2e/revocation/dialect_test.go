@@ -58,8 +58,8 @@ type dialect struct {
 // account is a way to set up keeper.
 type account struct {
 	name, create string
-	// seesNoSessions is true if the manual says that Grove cannot end sessions with these rights.
-	seesNoSessions bool
+	// unverified is true if Grove accepts these rights only without verify_connection.
+	unverified bool
 }
 
 // role is a role of the engine.

@@ -18,9 +18,8 @@ import (
 func mariaDB() *dialect {
 	const (
 		createKeeper = `CREATE USER keeper IDENTIFIED BY 'tulip';`
-		hosted       = createKeeper + `GRANT CREATE USER ON *.* TO keeper; GRANT SELECT ON office.* TO keeper;
-			GRANT ALL ON shop.* TO keeper WITH GRANT OPTION;`
-		sessionRights = `GRANT PROCESS, CONNECTION ADMIN ON *.* TO keeper;`
+		hosted       = createKeeper + `GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO keeper;
+			GRANT SELECT ON office.* TO keeper; GRANT ALL ON shop.* TO keeper WITH GRANT OPTION;`
 	)
 	createAt := func(hosts ...string) (statements []string) {
 		for _, host := range hosts {
@@ -43,10 +42,9 @@ func mariaDB() *dialect {
 			}
 		},
 		accounts: []account{
+			{name: "that of a hosted database, which cannot list users", create: hosted, unverified: true},
+			{name: "that of the guide", create: hosted + `GRANT SELECT ON mysql.user TO keeper`},
 			{name: "a superuser", create: createKeeper + `GRANT ALL ON *.* TO keeper WITH GRANT OPTION`},
-			{name: "that of a hosted database, which cannot list users", create: hosted + sessionRights},
-			{name: "that of the guide", create: hosted + sessionRights + `GRANT SELECT ON mysql.user TO keeper`},
-			{name: "one that lists neither users nor sessions", create: hosted, seesNoSessions: true},
 		},
 		roles: []role{
 			{name: "anywhere", creation: createAt("%")},
