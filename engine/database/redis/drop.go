@@ -62,7 +62,7 @@ func (s *server) DropFrom(ctx context.Context, name string, home database.Home) 
 
 // searchUser deletes a user at the connection's address, and then at the peers, until it has reached the home.
 func (s *server) searchUser(ctx context.Context, name string, home database.Home) (*search, error) {
-	result := &search{name: name, home: home, saver: s.saver, instances: map[string]bool{}}
+	result := &search{name: name, home: home, saver: &s.saver, instances: map[string]bool{}}
 	reuses := s.recent.IdleCount() > 0
 	err := withConnFrom(ctx, s.recent, result.visit)
 	if err != nil && reuses { // the server may have closed the connection

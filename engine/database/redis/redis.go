@@ -83,7 +83,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 		return nil, engine.Invalid("username and password are required, for a user that may run ACL commands")
 	}
 	s := &server{
-		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), saver: newSaver(),
+		addr:    net.JoinHostPort(host, strconv.FormatInt(port, 10)),
 		options: []client.DialOption{client.DialUsername(c.Username), client.DialPassword(c.Password)},
 	}
 	s.fresh = &client.Pool{DialContext: s.dial, MaxActive: maxConnections, Wait: true}
@@ -139,7 +139,7 @@ type server struct {
 	options []client.DialOption
 	fresh   *client.Pool // keeps no connection
 	recent  *client.Pool // for Drop
-	saver   *saver
+	saver   saver
 }
 
 // Close implements database.Database.

@@ -58,6 +58,6 @@ func (c conn) missingRights(state info) (missing []string) {
 
 // tryRevocation shows more than ACL DRYRUN would, which knows nothing of a file that is read-only.
 func (c conn) tryRevocation() error {
-	_, _, err := c.deleteUser("grove-check-"+rand.Text(), newSaver())
+	_, _, err := c.deleteUser("grove-check-"+rand.Text(), new(saver))
 	return err
 }

@@ -3,28 +3,23 @@ package redis
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 )
 
 // saver lets concurrent revocations share a save, which blocks a server for a time that grows with its users.
 type saver struct {
-	lock chan struct{} // has room for one holder, and guards the fields below
+	mu sync.Mutex // is held during a save, which ends with the context of its revocation
 	// The last save that has succeeded began at this instance and time.
 	instance string
 	began    time.Time
 }
 
-func newSaver() *saver { return &saver{lock: make(chan struct{}, 1)} }
-
 // save returns once a save that began after the call has succeeded at the server of c.
 func (s *saver) save(c conn, state info) error {
 	called := time.Now()
-	select {
-	case s.lock <- struct{}{}:
-		defer func() { <-s.lock }()
-	case <-c.ctx.Done():
-		return engineError(c.ctx, c.ctx.Err())
-	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	sameServer := s.instance != "" && s.instance == state.instance()
 	if sameServer && s.began.After(called) {
 		return nil
