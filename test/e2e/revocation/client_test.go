@@ -94,7 +94,7 @@ func (r *run) connect(s *server) {
 	body := r.dialect.connection(s.relay.address())
 	body["allowed_roles"], body["username"], body["password"] = "*", keeper.name, keeper.password
 	body["username_template"] = userPrefix + "{{random 12 | lowercase}}"
-	body["verify_connection"] = !r.account.unverified
+	body["verify_connection"] = r.account.missingGrant == ""
 	r.write("database/config/shop", body)
 	r.logf("the connection points at %s", s.name)
 }

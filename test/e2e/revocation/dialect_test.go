@@ -58,8 +58,8 @@ type dialect struct {
 // account is a way to set up keeper.
 type account struct {
 	name, create string
-	// unverified is true if Grove accepts these rights only without verify_connection.
-	unverified bool
+	// missingGrant gives a right that verify_connection demands, and that Grove needs only at a replica.
+	missingGrant string
 }
 
 // role is a role of the engine.

@@ -20,6 +20,7 @@ func mariaDB() *dialect {
 		createKeeper = `CREATE USER keeper IDENTIFIED BY 'tulip';`
 		hosted       = createKeeper + `GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO keeper;
 			GRANT SELECT ON office.* TO keeper; GRANT ALL ON shop.* TO keeper WITH GRANT OPTION;`
+		listUsers = `GRANT SELECT ON mysql.user TO keeper`
 	)
 	createAt := func(hosts ...string) (statements []string) {
 		for _, host := range hosts {
@@ -42,8 +43,8 @@ func mariaDB() *dialect {
 			}
 		},
 		accounts: []account{
-			{name: "that of a hosted database, which cannot list users", create: hosted, unverified: true},
-			{name: "that of the guide", create: hosted + `GRANT SELECT ON mysql.user TO keeper`},
+			{name: "that of a hosted database, which cannot list users", create: hosted, missingGrant: listUsers},
+			{name: "that of the guide", create: hosted + listUsers},
 			{name: "a superuser", create: createKeeper + `GRANT ALL ON *.* TO keeper WITH GRANT OPTION`},
 		},
 		roles: []role{

@@ -95,6 +95,10 @@ func (r *run) switchOverToNewAddress() {
 		r.lag()
 	}
 	r.revokeUserOfFormerPrimary()
+	if r.account.missingGrant != "" {
+		r.administer(next, r.account.missingGrant)
+		r.logf("Grove's account gets the right to look for users at the replica")
+	}
 }
 
 func (r *run) revokeUserOfFormerPrimary() {
