@@ -7,9 +7,10 @@
 //	role_id/HASH            the name of the role with that role ID
 //	secret_id/NAME/HMAC     a secret ID of a role
 //	accessor/NAME/ACCESSOR  the HMAC of the secret ID with that accessor
+//	ended/NAME/HMAC         marks a destroyed custom secret ID, which must not be added again
 //	barred/NAME/ID          marks an HMAC or an accessor that a migration must not adopt
 //	barred_key/NAME         the HMAC key of a role that has such marks, for its successor
-//	destroyed/NAME/ID       makes the mark of a destroyed secret ID hold after a restore to a moment
+//	destroyed/NAME/ID       makes the mark of a destroyed secret ID hold after a restore
 //	deleted/NAME            when the role was deleted; a migration adopts only later secret IDs
 //
 // Secret IDs are stored only as HMACs under a random key of their role. This fully protects

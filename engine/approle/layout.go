@@ -19,6 +19,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 		Admits: storage.Always, CreatedField: "created",
 	},
 	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
+	{Prefix: "ended/", Class: storage.Revocation, Tombstone: true},
 	{Prefix: "barred/", Class: storage.Auxiliary},
 	{Prefix: "destroyed/", Class: storage.Revocation, BarsAdoption: true},
 	{Prefix: "barred_key/", Class: storage.Auxiliary},

@@ -67,6 +67,9 @@ routes:
   - route: POST role/{role_name}/custom-secret-id
     like: POST role/{role_name}/secret-id
     summary: Adds a secret ID that the caller has chosen.
+    description: A role refuses a custom secret ID that was destroyed, so a repeated set-up does not
+      revive it. Only the token that has destroyed its accessor may add it again, as Terraform does
+      to replace one.
     parameters:
       secret_id: (required) The secret ID, of up to 4,096 bytes. It must be as hard to guess as a
         key.

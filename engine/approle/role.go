@@ -97,6 +97,7 @@ func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	name := roleName(rq)
 	rq.Storage.DeletePrefix("secret_id/" + name + "/")
 	rq.Storage.DeletePrefix("accessor/" + name + "/")
+	rq.Storage.DeletePrefix("ended/" + name + "/")
 	if r == nil {
 		rq.Storage.Delete("role/" + name)
 		return nil, nil

@@ -127,6 +127,11 @@ func createSecret(rq *engine.Request, id string, generated bool) (*engine.Respon
 	case ok:
 		r.deleteSecret(rq, sum, &old)
 	}
+	if !generated {
+		if err := r.admitCustomSecret(rq, sum); err != nil {
+			return nil, err
+		}
+	}
 	if err := r.sweep(rq); err != nil {
 		return nil, err
 	}

@@ -78,13 +78,11 @@ func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, err
 	if err != nil {
 		return nil, err
 	}
-	if s == nil || !s.Generated {
-		r.barForGood(rq, sum)
-	}
 	if s != nil {
-		r.deleteSecret(rq, sum, s)
+		r.destroy(rq, sum, s, noToken)
 		return nil, nil
 	}
+	r.barForGood(rq, sum)
 	if _, expired := rq.Storage.Find(r.secretKey(sum)); !expired {
 		// The deletion has to reach the log: a restore to a moment may bring the secret ID back.
 		rq.Storage.Delete(r.secretKey(sum))
@@ -105,9 +103,6 @@ func destroyAccessor(_ context.Context, rq *engine.Request) (*engine.Response, e
 	if err != nil {
 		return nil, err
 	}
-	if !s.Generated {
-		r.barForGood(rq, sum)
-	}
-	r.deleteSecret(rq, sum, s)
+	r.destroy(rq, sum, s, callerID(rq))
 	return nil, nil
 }

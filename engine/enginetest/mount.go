@@ -45,9 +45,10 @@ type TestMount struct {
 	Last     *engine.Tx        // the transaction of the last request
 	// SendsAll puts the values of a request into Client.Sent too, including undeclared ones.
 	SendsAll bool
-	// DisplayName and Identity describe the caller.
+	// DisplayName, Identity and Makers describe the caller.
 	DisplayName  string
 	Identity     Identity
+	Makers       func(token.StepKind) (token.Trail, error)
 	Certificates *Certificates
 
 	version uint64
@@ -69,7 +70,7 @@ func New(t *testing.T, method Engine) *TestMount {
 func (m *TestMount) Request(op engine.Operation, path string, v engine.Values) *engine.Request {
 	m.Last = engine.NewTx(m.Store)
 	return &engine.Request{
-		Op: op, Storage: m.Last, Path: path, Now: m.Now, Values: v, Rand: rand.Reader,
+		Op: op, Storage: m.Last, Path: path, Now: m.Now, Values: v, Rand: rand.Reader, Makers: m.Makers,
 		Client: engine.Client{Address: m.From, TLS: m.TLS, DisplayName: m.DisplayName, Identity: m.Identity},
 		Sealer: m.Sealer, Outside: m.Outside, Certificates: engine.NewCertificates(m.Certificates, m.Now),
 		Mount:      engine.Mount{Path: "auth/ci/", UUID: "mount-1", DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour},
