@@ -178,9 +178,10 @@ var libraries = map[string][]string{
 	"github.com/go-ldap/ldap": {"engine/ldap"},
 	// StartTLS before go-ldap has the connection.
 	"github.com/go-asn1-ber/asn1-ber": {"engine/ldap"},
-	// File encodings; names as directories fold them; decomposed accents in policies; similar names.
+	// File encodings; names as directories and X.509 fold them; decomposed accents in policies; similar names.
 	"golang.org/x/text": {
-		"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername", "internal/configtext",
+		"cmd", "engine/ldap", "engine/internal/pki", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername",
+		"internal/configtext",
 	},
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},

@@ -7,10 +7,14 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/hex"
+	"fmt"
 	"math"
 	"net"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -161,15 +165,26 @@ func (e *Engine) generateRoot(isRotation bool) changeHandler {
 // out a root that signs nothing. It must not get the present root either: Terraform would delete that as the
 // replaced one.
 func (a *authority) refuseRepeatedRoot(rq *engine.Request, subject pkix.Name) error {
-	wanted := subject.String()
+	wanted := comparableName(subject)
 	for _, i := range a.Issuers {
 		isSigningRoot := i.isRoot() && i.key != nil && i.isValid(rq)
-		if isSigningRoot && strings.EqualFold(i.cert.Subject.String(), wanted) {
+		if isSigningRoot && slices.Equal(comparableName(i.cert.Subject), wanted) {
 			return engine.Invalid("the mount already has a valid root with the subject %.200q: read it at issuer/%s, "+
-				"or add another one with root/rotate or with a new issuer_name", wanted, i.ID)
+				"or add another one with root/rotate or with a new issuer_name", i.cert.Subject, i.ID)
 		}
 	}
 	return nil
+}
+
+// comparableName returns the sorted attributes of a parsed name. Their values lack the differences that X.509 ignores
+// (RFC 5280, section 7.1): case, Unicode forms, and repeated or outer spaces.
+func comparableName(name pkix.Name) (attributes []string) {
+	for _, a := range name.Names {
+		value := cases.Fold().String(norm.NFKC.String(fmt.Sprint(a.Value)))
+		attributes = append(attributes, a.Type.String()+"="+strings.Join(strings.Fields(value), " "))
+	}
+	slices.Sort(attributes)
+	return attributes
 }
 
 // finishRoot makes a signed root an issuer.

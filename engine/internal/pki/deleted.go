@@ -27,7 +27,7 @@ func (a *authority) markDeleted(mark string) {
 }
 
 // admitKey refuses the import of a deleted key while another one signs. name is the key_name of the
-// request: no set-up has one with the ID of the key, so such a name confirms the import.
+// request. A name with the ID of the key confirms the import, because no set-up script has such a name.
 func (a *authority) admitKey(private crypto.Signer, name string) error {
 	public, err := x509.MarshalPKIXPublicKey(private.Public())
 	if err != nil {

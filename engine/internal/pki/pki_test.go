@@ -306,14 +306,18 @@ func TestRepeatedRootIsRefused(t *testing.T) {
 	for _, path := range []string{"root/generate/internal", "root/generate/exported", "issuers/generate/root/internal"} {
 		m.Refused(fsm.Invalid, "root/rotate", engine.Write, path, with(again, nil))
 	}
-	m.Refused(fsm.Invalid, "root/rotate", engine.Write, "root/generate/existing", values{"common_name": "ROOT"})
+	for _, name := range []string{"ROOT", "Root ", "\u00a0Root", "\uff32oot"} {
+		m.Refused(fsm.Invalid, "root/rotate", engine.Write, "root/generate/existing", values{"common_name": name})
+	}
 	if issuers, keys := m.Keys(issuerPrefix), m.Keys(keyPrefix); issuers != 1 || keys != 1 {
 		t.Errorf("got %d issuers and %d keys, want one of each", issuers, keys)
 	}
 
-	unit := with(again, values{"ou": list{"b", "a"}, "country": list{"NO"}, "serial_number": "1"})
+	unit := with(again, values{"ou": list{"b c", "a a"}, "country": list{"NO"}, "serial_number": "1"})
 	m.Write("root/generate/internal", with(unit, nil))
 	m.Refused(fsm.Invalid, "root/rotate", engine.Write, "root/generate/internal", with(unit, nil))
+	m.Refused(fsm.Invalid, "root/rotate", engine.Write, "root/generate/internal", with(unit, values{"ou": list{"a  a", "B C"}}))
+	m.Write("root/generate/internal", with(unit, values{"ou": list{"bc", "aa"}}))
 	m.Write("root/generate/internal", with(again, values{"issuer_name": "second"}))
 	m.Refused(fsm.Invalid, "already in use", engine.Write, "root/generate/internal", with(again, values{"issuer_name": "second"}))
 	m.Is(m.Write("root/rotate/internal", with(again, nil)), "issuer_name", nextIssuer)
