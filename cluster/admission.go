@@ -71,7 +71,8 @@ func (a *admission) SubmitUnsealKey(ctx context.Context, key string) error {
 	return nil
 }
 
-// submitToMember prefers a pending restore. A key that does not belong to it may serve another purpose.
+// submitToMember offers a key to the pending restore first. Any other key may be one of the cluster, of an earlier
+// restore or of a rekey.
 func (a *admission) submitToMember(ctx context.Context, key string) error {
 	if err := a.unsealKeys.CheckTakesKeys(); err != nil {
 		return err
@@ -80,7 +81,7 @@ func (a *admission) submitToMember(ctx context.Context, key string) error {
 	if err != backup.ErrOtherKey {
 		return err
 	}
-	if st := a.unsealKeys.Status(); st.Restored || st.RekeyUnfinished {
+	if st := a.unsealKeys.Status(); st.Restored || st.RekeyUnfinished || a.unsealKeys.IsPresentKey(key) {
 		return a.unsealKeys.Submit(ctx, key)
 	}
 	return err

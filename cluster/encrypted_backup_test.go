@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -73,6 +74,34 @@ func TestPendingRestoreEnds(t *testing.T) {
 			})
 			if _, err := os.Stat(filepath.Join(dir, "pending-restore")); !os.IsNotExist(err) {
 				t.Errorf("got %v, want the uploaded file deleted", err)
+			}
+		})
+	}
+}
+
+func TestClusterIgnoresItsOwnKeyWhileARestoreWaitsForOthers(t *testing.T) {
+	t.Parallel()
+	source, sourceKey := initSealed(t, "source")
+	secret, err := source.Keys().Seal([]byte("secret"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, restore := range map[string]func(*testing.T, *cluster.Node){
+		"encrypted": func(t *testing.T, n *cluster.Node) { uploadLocked(t, n, backupOf(t, source)) },
+		"in clear":  func(t *testing.T, n *cluster.Node) { restoreFrom(t, n, source) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, ownKey := initSealed(t, "target")
+			restore(t, n)
+			if err := n.SubmitUnsealKey(ctx, hex.EncodeToString(ownKey)); err != nil {
+				t.Errorf("its own key: got %v, want it ignored", err)
+			}
+			if err := n.SubmitUnsealKey(ctx, strings.Repeat("02", 33)); err == nil {
+				t.Error("a wrong key: got no error")
+			}
+			err := n.SubmitUnsealKey(ctx, hex.EncodeToString(sourceKey))
+			if _, openErr := n.Keys().Open(secret, nil); err != nil || openErr != nil {
+				t.Errorf("the key of the snapshot: got %v, %v, want the secret", err, openErr)
 			}
 		})
 	}

@@ -164,7 +164,12 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.AdmissionStatus) error {
 	next := presentKeys(rq).Next
 	ofSnapshot := st.Restored || st.RestorePending
-	if (ofSnapshot && st.Progress+1 >= st.Threshold) || (a.isKeyOf(next, key) && st.Progress+1 >= int(next.Threshold)) {
+	if ofSnapshot && a.isKeyOf(presentKeys(rq).Set(), key) { // it cannot replace the keys
+		return a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey)
+	}
+	completesSnapshot := ofSnapshot && st.Progress+1 >= st.Threshold
+	completesRekey := a.isKeyOf(next, key) && st.Progress+1 >= int(next.Threshold)
+	if completesSnapshot || completesRekey {
 		if err := a.requireArchiveForKeys(rq); err != nil {
 			return err
 		}

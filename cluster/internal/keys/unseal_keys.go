@@ -127,6 +127,13 @@ func (u *UnsealKeys) Submit(ctx context.Context, key string) error {
 	return u.restoreUnsealer.submit(ctx, key)
 }
 
+// IsPresentKey reports whether key is one of the cluster's. A member never refuses those, because an unseal script
+// may send them at any time.
+func (u *UnsealKeys) IsPresentKey(key string) bool {
+	f, err := Fingerprint(key)
+	return err == nil && u.Present().Set().Lists(f)
+}
+
 // CheckTakesKeys returns an error while keys must open nothing on this member.
 func (u *UnsealKeys) CheckTakesKeys() error {
 	if u.cfg.Seal.WantsUnsealKeys() && !u.shamirSeal.inUse() {

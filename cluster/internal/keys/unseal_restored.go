@@ -67,6 +67,9 @@ func (u *restoreUnsealer) submit(ctx context.Context, key string) error {
 	i := slices.IndexFunc(sets, func(k fsm.UnsealKeys) bool {
 		return slices.Contains(k.Fingerprints, share.Fingerprint())
 	})
+	if i < 0 && u.unsealKeys.IsPresentKey(key) {
+		return nil
+	}
 	if err != nil || i < 0 {
 		u.unsealKeys.wrongKeys.Add(1)
 		return fsm.Errorf(fsm.Invalid,

@@ -75,6 +75,9 @@ func TestUploadAndKeysMayReachDifferentNodes(t *testing.T) {
 	}
 	c.WantOutput(first, 2, "not one of the unseal keys", "operator", "unseal", strings.Repeat("02", 33))
 	c.WantOutput(first, 0, "1/2", "operator", "unseal", keys[0])
+	for _, nd := range c.Nodes {
+		c.unseal(nd, ownKeys...) // an unseal script on a timer
+	}
 	c.wantSealStatus(second, map[string]any{"progress": 1.0})
 	c.WantOutput(second, 0, "not restored yet", "operator", "unseal", "-reset")
 	c.wantSealStatus(first, map[string]any{"progress": 0.0})
