@@ -3,6 +3,9 @@ package migrate
 import (
 	"maps"
 	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/catalog"
 )
 
 // An object that was deleted in Grove has no side to compare. A run therefore also keeps a fingerprint of the
@@ -17,7 +20,7 @@ var (
 	}
 	errDeletedAndChanged = &objectError{kind: Conflict, text: "These objects, or their mount, were deleted in Grove, " +
 		"and the old server has changed or created them since. Write them in Grove, or copy them with -overwrite."}
-	errDeletedWithContent = &objectError{kind: Conflict, text: "These mounts or namespaces were deleted or moved in " +
+	errDeletedNamespace = &objectError{kind: Conflict, text: "These namespaces were deleted in " +
 		"Grove, so no run compares their content. Check that the old server has nothing there that you need."}
 )
 
@@ -46,8 +49,8 @@ func (m *migration) explainDeletion(kind Kind, name string) error {
 	switch {
 	case m.KeepExisting:
 		return errDeletedInGrove
-	case kind == Namespaces || isMount(name):
-		return errDeletedWithContent
+	case kind == Namespaces:
+		return errDeletedNamespace
 	case m.fingerprintOf(name+sourceSuffix) == nil:
 		return errDeletedInGrove
 	}
@@ -61,21 +64,49 @@ func (m *migration) explainDeletion(kind Kind, name string) error {
 	return errDeletedInGrove
 }
 
-// reportDeletedKVMount names the secrets that the old server has changed or created since their copy.
-func (m *migration) reportDeletedKVMount(old mount) error {
-	m.record(KVMounts, old.path, unchanged, errDeletedInGrove)
+// contentOf returns the kind of the secrets, roles, users or keys of a mount, and their folders.
+func (m *migration) contentOf(mt mount) (kind Kind, folders []string) {
+	kind, places := EngineEntries, []string{"roles/"}
+	if mt.pluginType() == catalog.Auth {
+		kind, places = LoginEntries, loginLayouts[mt.kind]
+	}
+	switch p, isPlugin := m.plugins[mt.path]; {
+	case isPlugin:
+		places = p.folders
+	case mt.kvVersion() != "":
+		return Secrets, []string{mt.secretFolder()}
+	case mt.kind == "transit":
+		places = []string{"keys/"}
+	}
+	for _, place := range places {
+		if strings.HasSuffix(place, "/") {
+			folders = append(folders, mt.path+place)
+		}
+	}
+	return kind, folders
+}
+
+// checkDeletedContent names the objects of a deleted mount that the old server has changed or created since.
+func (m *migration) checkDeletedContent(old mount) error {
 	if m.KeepExisting {
 		return nil
 	}
-	paths, err := m.listTree(m.Old, old.secretFolder())
-	m.inParallel(paths, func(path string) {
-		err := error(errDeletedAndChanged)
-		if m.inventory[path] {
-			err = m.explainDeletion(Secrets, path)
+	kind, folders := m.contentOf(old)
+	for _, folder := range folders {
+		paths, err := m.listTree(m.Old, folder)
+		if err := m.ignoreRefusal(folder, err); err != nil {
+			return err
 		}
-		if err != errDeletedInGrove {
-			m.record(Secrets, path, unchanged, err)
-		}
-	})
-	return err
+		m.inParallel(paths, func(path string) {
+			err := error(errDeletedAndChanged)
+			// Some objects never come along, such as a transit key that is not exportable. All secrets must.
+			if wasCopied, wasSeen := m.inventory[path]; wasCopied || (wasSeen && kind != Secrets) {
+				err = m.explainDeletion(kind, path)
+			}
+			if err != errDeletedInGrove {
+				m.record(kind, path, unchanged, err)
+			}
+		})
+	}
+	return nil
 }

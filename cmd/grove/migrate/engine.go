@@ -15,19 +15,19 @@ var engineContents = map[string]func(m *migration, mountPath string) error{
 
 // copyEngine copies a mount of a type in engineContents or of a plugin, and then its content.
 func (m *migration) copyEngine(old, present mount) error {
-	o, err := unchanged, error(nil)
-	switch {
-	case m.staysDeleted(old.path):
-		err = m.explainDeletion(Engines, old.path)
-	case present.object != nil && present.kind != old.kind:
-		err = conflict("Grove has a mount of another type at this path: move it away")
-	default:
-		o, err = m.copyMount("sys/mounts/"+old.path, old, present)
-	}
 	kind, copyContent := Engines, engineContents[old.kind]
 	if _, isPlugin := m.plugins[old.path]; isPlugin {
 		kind, copyContent = PluginEngines, (*migration).copyPluginContent
 	}
+	if m.staysDeleted(old.path) {
+		m.record(kind, old.path, unchanged, errDeletedInGrove)
+		return m.checkDeletedContent(old)
+	}
+	if present.object != nil && present.kind != old.kind {
+		m.record(kind, old.path, unchanged, conflict("Grove has a mount of another type at this path: move it away"))
+		return nil
+	}
+	o, err := m.copyMount("sys/mounts/"+old.path, old, present)
 	if m.record(kind, old.path, o, err); err != nil {
 		return nil
 	}

@@ -76,12 +76,12 @@ func compare(path string, want, present object) comparison {
 type author int
 
 const (
-	byOldServer author = iota // and so the run updates it
+	byOldServer author = iota // the run updates the object
 	byGrove
 	byBoth // or no run has seen the servers agree
 )
 
-// authorOf also records the fields in which the servers agree.
+// authorOf returns the server that has changed an object. It also records the fields in which the servers agree.
 func (m *migration) authorOf(c comparison) author {
 	fields := c.want.differences(c.present)
 	if len(fields) > 0 && m.isReplaceable(c.name) {
@@ -106,8 +106,8 @@ func (m *migration) authorOf(c comparison) author {
 	return byBoth
 }
 
-// noteAgreement records the fields of a comparison but the differing ones. It does not while grants are
-// withheld, because want may then repeat a value of Grove.
+// noteAgreement adds the equal fields of a comparison to the fingerprint. It adds none while grants are withheld,
+// because want may then repeat a value of Grove.
 func (m *migration) noteAgreement(c comparison, differing []string) {
 	last := m.fingerprintOf(c.key)
 	if (last == nil && len(differing) > 0) || (!c.isNeverWithheld && m.withholds()) {
@@ -167,7 +167,7 @@ func (m *migration) changedInGrove(key string, fields object) bool {
 	return last != nil && !m.Overwrite && !last.matches(fields)
 }
 
-// writeCopy makes Grove's side of a comparison equal to the old server's. parts are as for writeWithParts.
+// writeCopy makes Grove's side of a comparison equal to the old server's. parts are as for write.
 // A new object gets its fingerprint while it is still announced, so that a killed run leaves one of both.
 func (m *migration) writeCopy(c comparison, path string, body object, parts ...string) error {
 	return m.recordCreation(append(parts, c.name), func() error {
@@ -200,7 +200,7 @@ func (m *migration) saveCopy(c comparison) error {
 	return m.writeInventoryField(fingerprintsField, inventoryChange{m.fingerprintPrefix() + c.key: next.encode()})
 }
 
-// assume gives an object without a fingerprint that of o.
+// assume makes o the fingerprint of an object that has none.
 func (f *findings) assume(key string, o object) {
 	if f.fingerprintOf(key) == nil {
 		f.setFingerprint(key, fingerprint{}.with(o))
@@ -235,14 +235,21 @@ func (f *findings) setFingerprint(key string, next fingerprint) {
 	}
 }
 
+// clearFingerprint unsets all fields of a fingerprint, if there is one.
+func (f *findings) clearFingerprint(key string) {
+	if f.fingerprintOf(key) != nil {
+		f.setFingerprint(key, fingerprint{})
+	}
+}
+
 func (f *findings) hasWritten(key string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.written[key]
 }
 
-// fingerprintPrefix precedes the keys in the inventory. With the source, the copy of one old server counts as
-// Grove's own for another.
+// fingerprintPrefix precedes the keys in the inventory. It has the source, so a run from another old server treats
+// the copied objects as Grove's own.
 func (m *migration) fingerprintPrefix() string { return m.source + " " + m.namespacePath() + " " }
 
 func (f fingerprint) encode() string {
@@ -268,10 +275,13 @@ func (m *migration) fingerprintChange(names inventoryChange) inventoryChange {
 		change[m.fingerprintPrefix()+key] = m.fingerprints[key].encode()
 	}
 	for name, source := range names {
-		if source == "" && m.fingerprints[name] != nil && !m.unsaved[name] {
+		if source != "" {
+			continue
+		}
+		if m.fingerprints[name] != nil && !m.unsaved[name] {
 			change[m.fingerprintPrefix()+name] = ""
 		}
-		if source == "" && m.fingerprints[name+sourceSuffix] != nil {
+		if m.fingerprints[name+sourceSuffix] != nil {
 			change[m.fingerprintPrefix()+name+sourceSuffix] = ""
 		}
 	}

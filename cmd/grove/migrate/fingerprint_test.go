@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"path"
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/migrate"
@@ -306,9 +307,8 @@ func TestFingerprintsAreEncryptedAndEndWithTheInventory(t *testing.T) {
 
 func TestDeletionInGroveAndChangeAtTheOldServerConflict(t *testing.T) {
 	p := newSecretPair(t, 1)
-	for path, kind := range map[string]string{"one": "kv", "moved": "kv", "transit": "transit"} {
-		p.writeOld("sys/mounts/"+path, obj{"type": kind})
-	}
+	p.writeOld("sys/mounts/one", obj{"type": "kv"})
+	p.writeOld("sys/mounts/moved", obj{"type": "kv"})
 	p.writeOld("sys/namespaces/red", nil)
 	for _, path := range []string{"one/a", "moved/a", "moved/same", "auth/token/roles/r"} {
 		p.writeOld(path, obj{"token_num_uses": 1})
@@ -323,14 +323,50 @@ func TestDeletionInGroveAndChangeAtTheOldServerConflict(t *testing.T) {
 		p.writeOld(path, obj{"token_num_uses": 2})
 	}
 	p.writeOld("kv/data/a", obj{"data": obj{"n": 2}})
-	p.Delete(root, "sys/mounts/transit").Want(204)
+	p.Delete(root, "sys/namespaces/red")
 	for range 2 {
 		p.wantDifferences(p.copy(), "conflict one/a", "conflict kv/metadata/a", "conflict auth/token/roles/r",
-			"kept moved/", "conflict moved/a", "conflict moved/new", "conflict transit/")
+			"kept moved/", "conflict moved/a", "conflict moved/new", "conflict sys/namespaces/red")
 	}
 	p.Get(root, "one/a").Want(404)
 	p.config.Overwrite = true
 	p.copyExactly()
+}
+
+func TestDeletedMountConflictsOnlyThroughLaterChanges(t *testing.T) {
+	for _, c := range []struct {
+		route, kind, folder string
+		change              obj
+	}{
+		{"sys/mounts/m", "transit", "m/keys/", obj{"type": "ed25519", "exportable": true, "allow_plaintext_backup": true}},
+		{"sys/mounts/m", "pki", "m/roles/", obj{"allow_any_name": true}},
+		{"sys/mounts/m", "ssh", "m/roles/", obj{"key_type": "ca", "allow_user_certificates": true}},
+		{"sys/auth/m", "approle", "auth/m/role/", obj{"token_policies": "app"}},
+	} {
+		t.Run(c.kind, func(t *testing.T) {
+			p := newPair(t)
+			p.writeOld(c.route, obj{"type": c.kind})
+			p.writeOld(c.folder+"same", c.change)
+			p.writeOld(c.folder+"changed", c.change)
+			p.copy()
+			p.Delete(root, c.route).Want(204)
+			kept := "kept " + path.Dir(path.Dir(c.folder)) + "/"
+			for range 2 {
+				p.wantDifferences(p.copy(), kept)
+			}
+
+			p.writeOld(c.folder+"new", c.change)
+			if c.kind == "transit" {
+				p.writeOld(c.folder+"changed/rotate", nil)
+			} else {
+				c.change["ttl"], c.change["token_ttl"] = "1h", "1h"
+				p.writeOld(c.folder+"changed", c.change)
+			}
+			for range 2 {
+				p.wantDifferences(p.copy(), kept, "conflict "+c.folder+"new", "conflict "+c.folder+"changed")
+			}
+		})
+	}
 }
 
 func TestDestructionReachesASecretThatGroveKeeps(t *testing.T) {

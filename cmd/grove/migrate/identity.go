@@ -59,9 +59,6 @@ type group struct {
 
 // copyIdentities creates the groups without members first, because entities join the external ones.
 func (m *migration) copyIdentities() error {
-	if err := m.findIDSuffix(); err != nil {
-		return err
-	}
 	groups, groupsErr := m.listBoth(groupFolder)
 	entities, err := m.listBoth(entityFolder)
 	if err := cmp.Or(groupsErr, err); err != nil {
@@ -188,7 +185,7 @@ func (s *identities) completeGroup(path string) (o outcome, err error) {
 	if len(joined) > 0 && s.authorOf(c) != byOldServer { // new members must not escape the group's restrictions
 		maps.Copy(present, joined)
 		s.mayUpdate(c)
-		return updated, s.writeWithParts(path, path, joined, memberships...)
+		return updated, s.write(path, path, joined, memberships...)
 	}
 	if !s.mayUpdate(c) {
 		return g.outcome, nil
@@ -331,9 +328,7 @@ func (s *identities) copyDisabled(path string, old, present object) (outcome, er
 	c := comparison{name: path, key: route + " disabled", want: old.only("disabled"), present: present.only("disabled")}
 	switch {
 	case !old.flag("disabled"):
-		if s.fingerprintOf(c.key) != nil {
-			s.setFingerprint(c.key, fingerprint{})
-		}
+		s.clearFingerprint(c.key)
 		return unchanged, nil
 	case present == nil: // createEntity has disabled it
 		return unchanged, s.saveCopy(c)
@@ -349,13 +344,11 @@ func (s *identities) checkEntity(path string, old, present object) {
 	key, enabled := entityFolder+old.text("id")+" enabled", object{"enabled": true}
 	switch {
 	case old.flag("disabled"):
-		if s.fingerprintOf(key) != nil {
-			s.setFingerprint(key, fingerprint{})
-		}
+		s.clearFingerprint(key)
 	case present == nil:
 	case !present.flag("disabled"):
 		s.setFingerprint(key, fingerprint{}.with(enabled))
-	case s.KeepExisting || !s.Overwrite && s.fingerprintOf(key).matches(enabled):
+	case s.KeepExisting || (!s.Overwrite && s.fingerprintOf(key).matches(enabled)):
 		s.differ(Kept, path, "These entities were disabled in Grove, and stay so.")
 	default:
 		s.differ(ChangedField, path, "The entity is disabled only in Grove, and no run enables it.")

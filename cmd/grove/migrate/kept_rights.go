@@ -25,6 +25,12 @@ func (m *migration) refuseGain(name string) error {
 		"-accept=restriction.", name)}
 }
 
+// checksGains reports whether Grove may keep objects, and the operator has not accepted rights through them.
+func (m *migration) checksGains() bool {
+	mayKeep := (m.isRepeated || m.KeepExisting) && !m.Overwrite
+	return mayKeep && !slices.Contains(m.Accept, Restriction)
+}
+
 // keptFields returns the fields of a visited object that stay as Grove has them.
 func (m *migration) keptFields(name string) []string {
 	m.countsMu.Lock()
@@ -42,8 +48,8 @@ func (m *migration) staysAsItIs(path string, present object) bool {
 
 // mayAllowMore reports whether Grove's form of a policy may allow a request that the old server's refuses.
 func mayAllowMore(old, present object) bool {
-	return widens(rulesOf(old.text("policy")), rulesOf(present.text("policy"))) ||
-		present.flag(slashesField) && !old.flag(slashesField)
+	allowsSlashes := present.flag(slashesField) && !old.flag(slashesField)
+	return allowsSlashes || widens(rulesOf(old.text("policy")), rulesOf(present.text("policy")))
 }
 
 // lacksNewRestriction reports whether both servers have changed a policy, and Grove's text lacks a restriction of the
@@ -60,32 +66,45 @@ func (m *migration) lacksNewRestriction(path string, old, present object) bool {
 	})
 }
 
-// copyPolicyWithoutGain is copyCompared for a policy. It gives none a new rule for a wider role, and records
-// whether the policy may allow more in Grove.
+// copyPolicyWithoutGain is copyCompared for a policy. It adds no rule that reaches a wider role or a kept value, and
+// records whether the policy may allow more in Grove.
 func (m *migration) copyPolicyWithoutGain(c comparison) (o outcome, err error) {
 	rules, before := rulesOf(c.want.text("policy")), rulesOf(c.present.text("policy"))
-	through := m.roleReachedBy(rules)
-	role := m.roleReachedBy(slices.DeleteFunc(rules, func(r policy.Rule) bool { return hasRule(before, r) }))
-	if role != "" && (c.present == nil || m.authorOf(c) == byOldServer) {
-		m.differ(Restriction, c.name, m.refuseGain(role).Error())
-	} else if o, err = m.copyCompared(c, c.name, c.want); len(m.keptFields(c.name)) > 0 && mayAllowMore(c.want, c.present) {
+	through := m.keptObjectReachedBy(rules)
+	newRules := slices.DeleteFunc(rules, func(r policy.Rule) bool { return hasRule(before, r) })
+	gain := m.keptObjectReachedBy(newRules)
+	if gain != "" && (c.present == nil || m.authorOf(c) == byOldServer) {
+		m.differ(Restriction, c.name, m.refuseGain(gain).Error())
+	} else {
+		o, err = m.copyCompared(c, c.name, c.want)
+	}
+	keepsWiderText := len(m.keptFields(c.name)) > 0 && mayAllowMore(c.want, c.present)
+
+	m.countsMu.Lock()
+	defer m.countsMu.Unlock()
+	if keepsWiderText {
 		through = c.name
+		m.keepsTemplate = m.keepsTemplate || slices.ContainsFunc(before, hasChosenValue)
 	}
 	if through != "" {
-		m.countsMu.Lock()
-		defer m.countsMu.Unlock()
 		m.widerPolicies[strings.TrimPrefix(c.name, policyFolder)] = through
 	}
 	return o, err
+}
+
+// keptObjectReachedBy returns the path of a role, entity or group through which the rules may allow more in Grove.
+func (m *migration) keptObjectReachedBy(rules []policy.Rule) string {
+	return cmp.Or(m.roleReachedBy(rules), m.valueReachedBy(rules))
 }
 
 // checkWiderPolicies returns why an object's policies may allow more in Grove. It follows copyPolicies.
 func (m *migration) checkWiderPolicies(old object) error {
 	names := heldPolicies(old)
 	for _, name := range names {
-		if atOldServer, inGrove := m.sides(policyFolder + name); inGrove && !atOldServer &&
-			!slices.Contains(builtInObjects, policyFolder+name) {
-			return m.refuseGain(policyFolder + name)
+		path := policyFolder + name
+		atOldServer, inGrove := m.sides(path)
+		if inGrove && !atOldServer && !slices.Contains(builtInObjects, path) {
+			return m.refuseGain(path)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.widerPolicies)) {
@@ -93,8 +112,9 @@ func (m *migration) checkWiderPolicies(old object) error {
 			start, _, _ := strings.Cut(glob, "*")
 			return strings.HasPrefix(name, strings.ToLower(start))
 		}
-		if slices.Contains(names, name) || slices.ContainsFunc(old.texts("allowed_policies_glob"), mayMatch) ||
-			onlyDisallows(tokenRoleFolder, old) && !slices.Contains(old.texts("disallowed_policies"), name) {
+		isNamed := slices.Contains(names, name) || slices.ContainsFunc(old.texts("allowed_policies_glob"), mayMatch)
+		isNotExcluded := onlyDisallows(tokenRoleFolder, old) && !slices.Contains(old.texts("disallowed_policies"), name)
+		if isNamed || isNotExcluded {
 			return m.refuseGain(m.widerPolicies[name])
 		}
 	}
@@ -105,8 +125,8 @@ func (m *migration) checkWiderPolicies(old object) error {
 func (m *migration) checkLoginGain(path string, settings, present object) error {
 	admitsMore := func(key string) bool {
 		value, _ := tighterSetting(key, present, settings)
-		return (admittingName.MatchString(key) || strings.HasPrefix(key, "disallowed_") || key == "bind_secret_id") &&
-			!sameSetting(value, settings[key])
+		limitsClients := admittingName.MatchString(key) || strings.HasPrefix(key, "disallowed_") || key == "bind_secret_id"
+		return limitsClients && !sameSetting(value, settings[key])
 	}
 	if present != nil && isSubset(heldPolicies(settings), heldPolicies(present)) &&
 		!slices.ContainsFunc(m.changedSettings(settings, present), admitsMore) {
@@ -133,7 +153,7 @@ type groupSides struct {
 	stays        bool // Grove may keep its own form
 }
 
-// readGroupSides leaves the refusals to createGroup.
+// readGroupSides fills groupSides. It ignores refusals, which createGroup reports.
 func (s *identities) readGroupSides(paths []string) {
 	var mu sync.Mutex
 	s.inParallel(paths, func(path string) {
@@ -181,7 +201,9 @@ func (s *identities) checkParents(old, present object, field string) error {
 	for _, id := range slices.Concat(old.texts(field), present.texts(field)) {
 		g, atOldServer := s.groupSides[id]
 		inOld, inGrove := slices.Contains(old.texts(field), id), slices.Contains(present.texts(field), id)
-		if inOld != inGrove && (inGrove && !atOldServer || g.stays && (mayRestrict(g.old) || mayRestrict(g.present))) {
+		isOnlyInGrove := inGrove && !atOldServer
+		keepsRights := g.stays && (mayRestrict(g.old) || mayRestrict(g.present))
+		if inOld != inGrove && (isOnlyInGrove || keepsRights) {
 			return s.refuseGain(groupFolder + id)
 		}
 	}
@@ -206,7 +228,7 @@ func (s *identities) checkEntityGain(old, present object) error {
 		}
 		return cmp.Or(err, s.checkWiderEntity(old))
 	}
-	if s.gainsPolicy(path, old, present) {
+	if s.gainsPolicy(path, old, present) || s.changesTemplateValue(path, old, present) {
 		return s.checkWiderEntity(old)
 	}
 	return s.checkWiderGroups(slices.DeleteFunc(old.texts("direct_group_ids"), func(id string) bool {
@@ -228,8 +250,8 @@ func (s *identities) gainsAlias(route aliasRoute, old, present object) bool {
 	})
 }
 
-// withoutGains returns a group without the members that would gain rights by joining it. New entities arrive
-// disabled and new groups get no others, so both may join.
+// withoutGains returns a group without the members that would gain rights by joining it. A new entity may join,
+// because it arrives disabled. So may a new group, because it gets only new members.
 func (s *identities) withoutGains(group, present object) (_ object, refusal error) {
 	cause := s.checkWiderGroups(group.text("id"))
 	if cause == nil || group["type"] == "external" {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/migrate"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
@@ -147,4 +148,57 @@ func TestNoPolicyGainsAWiderRoleOfGrove(t *testing.T) {
 			p.wantEqual(appPolicy, "data.policy")
 		})
 	}
+}
+
+func TestNoPolicyGainsAWiderPluginRoleOfGrove(t *testing.T) {
+	p := newPair(t)
+	present := p.withPlugins(map[string]obj{"own/roles/a": {"tags": "monitoring"}})
+	p.Apply(registration(catalog.Secret, "custom", ""))
+	p.copyExactly()
+	present.objects["own/roles/a"]["tags"] = "administrator"
+	p.writeOld(appPolicy, obj{"policy": `path "own/*" { capabilities = ["read"] }`})
+	p.wantDifferences(p.copy(), "kept own/roles/a", "restriction "+appPolicy)
+	p.Get(root, appPolicy).Want(404)
+}
+
+func templatedPolicy(value string) obj {
+	return obj{"policy": `path "kv/{{identity.` + value + `}}/*" { capabilities = ["read"] }`}
+}
+
+func TestNoTemplateGainsAValueOfGrove(t *testing.T) {
+	for value, c := range map[string]struct {
+		kind   string
+		change obj
+	}{
+		"entity.name":                      {"entity", obj{"name": "admin"}},
+		"entity.metadata.team":             {"entity", obj{"metadata": obj{"team": "admin"}}},
+		"groups.names.staff.metadata.team": {"group", obj{"metadata": obj{"team": "admin"}}},
+	} {
+		t.Run(value, func(t *testing.T) {
+			const earlier, unrelated = "sys/policies/acl/earlier", "sys/policies/acl/unrelated"
+			p := newPair(t)
+			created := p.writeOld("identity/"+c.kind, obj{"name": "staff", "metadata": obj{"team": "shop"}})
+			kept := "identity/" + c.kind + "/id/" + created.Text("data.id")
+			p.writeOld(earlier, templatedPolicy(value))
+			p.copyExactly()
+			p.writeNew(kept, c.change)
+			p.writeOld(appPolicy, templatedPolicy(value))
+			p.writeOld(unrelated, templatedPolicy("entity.metadata.site"))
+			p.writeOld("auth/token/roles/r", obj{"allowed_policies": "earlier"})
+			p.wantDifferences(p.copy(), "kept "+kept, "restriction "+appPolicy, "restriction auth/token/roles/r")
+			p.Get(root, appPolicy).Want(404)
+			p.wantDifferences(p.run(acceptRestrictions), "kept "+kept)
+		})
+	}
+}
+
+func TestNoValueGainsATemplateOfGrove(t *testing.T) {
+	p := newPair(t)
+	p.writeOld(appPolicy, obj{"policy": readAuth})
+	amy := entities + p.writeOld("identity/entity", obj{"policies": "app", "metadata": obj{"team": "shop"}}).Text("data.id")
+	p.copyExactly()
+	p.writeNew(appPolicy, templatedPolicy("entity.metadata.team"))
+	p.writeOld(amy, obj{"metadata": obj{"team": "admin"}})
+	p.wantDifferences(p.copy(), "kept "+appPolicy, "restriction "+amy)
+	p.Get(root, amy).Is("data.metadata.team", "shop")
 }

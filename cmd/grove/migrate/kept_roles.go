@@ -19,11 +19,18 @@ import (
 type widerRole struct {
 	path   string
 	routes []string // that issue its credentials
+	// issuing has the capabilities with which a request to those routes gets a credential.
+	issuing policy.Capability
 }
 
-// findWiderRoles comes before any role is copied, because the policies do.
+const writing = policy.Create | policy.Update
+
+// pluginRoutes are the folders in which the well-known plugins issue the credentials of a role, mostly for a read.
+var pluginRoutes = []string{"creds/", "sts/", "token/", "key/", "issue/", "sign/"}
+
+// findWiderRoles reads the roles of both servers itself, because the policies are copied before the roles.
 func (m *migration) findWiderRoles() (roles []widerRole, _ error) {
-	if !m.isRepeated && !m.KeepExisting || m.Overwrite || slices.Contains(m.Accept, Restriction) {
+	if !m.checksGains() {
 		return nil, nil
 	}
 	routes := map[string][]string{tokenRoleFolder: {"auth/token/create/NAME"}}
@@ -32,12 +39,18 @@ func (m *migration) findWiderRoles() (roles []widerRole, _ error) {
 			routes[folder] = []string{folder + "NAME/secret-id", folder + "NAME/custom-secret-id"}
 		}
 	}
-	_, engines, err := m.readMounts("sys/mounts")
+	oldEngines, engines, err := m.readMounts("sys/mounts")
 	if err != nil {
 		return nil, err
 	}
 	for at, engine := range engines {
-		if engine.kind == "pki" || engine.kind == "ssh" {
+		if engine.kind == oldEngines[at].kind && m.chooseSecretsPlugin(oldEngines[at]) {
+			for _, folder := range m.plugins[at].folders {
+				for _, route := range pluginRoutes {
+					routes[at+folder] = append(routes[at+folder], at+route+"NAME")
+				}
+			}
+		} else if engine.kind == "pki" || engine.kind == "ssh" {
 			routes[at+"roles/"] = []string{
 				at + "issue/NAME", at + "sign/NAME", at + "creds/NAME",
 				at + "issuer/default/issue/NAME", at + "issuer/default/sign/NAME",
@@ -59,7 +72,10 @@ func (m *migration) findWiderRoles() (roles []widerRole, _ error) {
 			if len(fields) == 0 || !m.staysAsItIs(rolePath, present.only(fields...)) {
 				continue
 			}
-			role := widerRole{path: rolePath}
+			role := widerRole{path: rolePath, issuing: writing}
+			if _, isPlugin := m.pluginAt(rolePath); isPlugin {
+				role.issuing |= policy.Read
+			}
 			for _, route := range routes[folder] {
 				before, after, _ := strings.CutLast(route, "NAME")
 				role.routes = append(role.routes, before+path.Base(rolePath)+after)
@@ -89,10 +105,12 @@ func widerRoleFields(path string, old, present object) []string {
 func (m *migration) roleReachedBy(rules []policy.Rule) string {
 	for _, role := range m.widerRoles {
 		for _, r := range rules {
-			if r.Capabilities&policy.Deny != 0 || r.Capabilities&(policy.Create|policy.Update) == 0 {
+			if r.Capabilities&policy.Deny != 0 || r.Capabilities&role.issuing == 0 {
 				continue
 			}
-			if pattern := patternOf(r); slices.ContainsFunc(role.routes, pattern.MatchString) && !pattern.MatchString(role.path) {
+			pattern := patternOf(r)
+			writesRole := r.Capabilities&writing != 0 && pattern.MatchString(role.path)
+			if slices.ContainsFunc(role.routes, pattern.MatchString) && !writesRole {
 				return role.path
 			}
 		}

@@ -39,7 +39,7 @@ func (m *migration) copyKV() error {
 	builtIn := maps.Clone(present)
 	isPlugin := map[string]bool{}
 	for path, mt := range old {
-		isPlugin[path] = mt.kvVersion() == "" && mt.kind != "database" && m.choosePlugin(mt)
+		isPlugin[path] = m.chooseSecretsPlugin(mt)
 	}
 	uncopied := func(path string) bool {
 		return old[path].object != nil && old[path].kvVersion() == "" && engineContents[old[path].kind] == nil && !isPlugin[path]
@@ -76,7 +76,8 @@ func (m *migration) copyKV() error {
 
 func (m *migration) copyKVMount(old, present mount) error {
 	if m.staysDeleted(old.path) {
-		return m.reportDeletedKVMount(old)
+		m.record(KVMounts, old.path, unchanged, errDeletedInGrove)
+		return m.checkDeletedContent(old)
 	}
 	if present.object != nil && present.kvVersion() != old.kvVersion() {
 		m.record(KVMounts, old.path, 0,

@@ -100,7 +100,9 @@ type migration struct {
 	kept      map[string][]string             // by object, the fields that stay as Grove has them
 	// widerPolicies has, by name, the kept object through which a policy may allow more. It is fixed after copyPolicies.
 	widerPolicies map[string]string
-	widerRoles    []widerRole // set by copyPolicies
+	keepsTemplate bool              // one of them is Grove's own text, and has a template for a name or metadata
+	widerRoles    []widerRole       // set by copyPolicies
+	keptValues    func() keptValues // set by copyPolicies
 }
 
 // phases lists the steps of a pass. Each phase is verified before the next one is copied. Logins become
@@ -109,8 +111,8 @@ type migration struct {
 var phases = [][]func(*migration) error{
 	{
 		(*migration).checkServers, (*migration).readCatalog, (*migration).listPolicies, (*migration).copyLoginMethods,
-		(*migration).compareSeals, (*migration).findNeighbors, (*migration).copyPolicies, (*migration).copyTokenRoles,
-		(*migration).copyIdentities, (*migration).copyLoginEntries, (*migration).copyKV,
+		(*migration).compareSeals, (*migration).findNeighbors, (*migration).findIDSuffix, (*migration).copyPolicies,
+		(*migration).copyTokenRoles, (*migration).copyIdentities, (*migration).copyLoginEntries, (*migration).copyKV,
 		(*migration).copyPasswordPolicies, (*migration).copyNamespaces, (*migration).listRemainder,
 		(*migration).checkNamedGroups, (*migration).checkOwnAliases, (*migration).checkAncestors,
 	},
@@ -291,7 +293,8 @@ func (m *migration) record(kind Kind, name string, o outcome, err error) {
 	defer m.countsMu.Unlock()
 	count, differing := m.counts[kind], m.differing[name]
 	delete(m.differing, name)
-	lacksChange := len(differing[byBoth]) > 0 || m.KeepExisting && len(differing[byGrove]) > 0 || m.DryRun && o != unchanged
+	keepsFields := len(differing[byBoth]) > 0 || (m.KeepExisting && len(differing[byGrove]) > 0)
+	lacksChange := keepsFields || (m.DryRun && o != unchanged)
 	if old := m.answers[name]; old != nil && err == nil && !lacksChange {
 		m.setFingerprint(name+sourceSuffix, fingerprint{}.with(sourceOf(kind, old)))
 	}

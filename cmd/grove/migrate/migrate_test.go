@@ -615,7 +615,7 @@ func TestOnlyOverwriteBringsDeletedObjectsBack(t *testing.T) {
 	p.wantDifferences(p.run(keepExisting))
 
 	objects := []string{"auth/people/users/bob", "kv/metadata/a", "auth/token/roles/r", "sys/policies/acl/web", entities + amy, group}
-	kept := []string{"kept one/", "kept " + entities + bob}
+	kept := []string{"kept one/", "kept auth/jwt/", "kept " + entities + bob}
 	for _, path := range objects {
 		kept = append(kept, "kept "+path)
 	}
@@ -624,9 +624,8 @@ func TestOnlyOverwriteBringsDeletedObjectsBack(t *testing.T) {
 		p.Delete(root, path).Want(204)
 	}
 	p.writeOld("identity/group", obj{"name": "new", "member_entity_ids": []string{amy, bob}})
-	for _, mountKind := range []string{"kept", "conflict", "kept", "conflict"} {
-		r := p.run(func(c *migrate.Config) { c.KeepExisting = mountKind == "kept" })
-		p.wantDifferences(r, append(slices.Clone(kept), mountKind+" auth/jwt/")...)
+	for _, keeps := range []bool{true, false, true, false} {
+		p.wantDifferences(p.run(func(c *migrate.Config) { c.KeepExisting = keeps }), kept...)
 		for _, path := range objects {
 			if r := p.Get(root, path); r.Status == 200 {
 				t.Errorf("%s is back, want it to stay deleted", path)

@@ -230,6 +230,11 @@ func (m *migration) copyLoginMethods() error {
 		return err
 	}
 	for _, path := range paths {
+		if m.staysDeleted(path) {
+			if err := m.checkDeletedContent(old[path]); err != nil {
+				return err
+			}
+		}
 		if p, exists := present[path]; p.kind == old[path].kind || m.DryRun && !exists && !m.hasFailed(path) {
 			m.methods, m.accessors[old[path].text("accessor")] = append(m.methods, old[path]), p.text("accessor")
 		}

@@ -74,6 +74,11 @@ func (m *migration) choosePlugin(old mount) bool {
 	return true
 }
 
+// chooseSecretsPlugin is choosePlugin for a secrets engine.
+func (m *migration) chooseSecretsPlugin(old mount) bool {
+	return old.kvVersion() == "" && old.kind != "database" && m.choosePlugin(old)
+}
+
 // noteUnregistered names a mount whose type Grove lacks. fallback is the advice if no plugin is known for it.
 func (m *migration) noteUnregistered(old mount, fallback string) {
 	text := fallback

@@ -56,6 +56,7 @@ func (m *migration) copyPolicies() error {
 	if m.widerRoles, err = m.findWiderRoles(); err != nil {
 		return err
 	}
+	m.keptValues = sync.OnceValue(m.findKeptValues)
 	m.copyEach(Policies, m.policies, func(path string) (o outcome, err error) {
 		old, present, err := m.readListed(path)
 		if err == nil {

@@ -184,13 +184,9 @@ func (m *migration) listBoth(folder string) ([]string, error) {
 	return old, err
 }
 
-// write changes the named object in Grove, unless this is a dry run.
-func (m *migration) write(name, path string, body object) error {
-	return m.writeWithParts(name, path, body)
-}
-
-// writeWithParts is write for a request that may also create the named parts, such as an alias.
-func (m *migration) writeWithParts(name, path string, body object, parts ...string) error {
+// write changes the named object in Grove, unless this is a dry run. The request may also create the named parts,
+// such as an alias.
+func (m *migration) write(name, path string, body object, parts ...string) error {
 	return m.recordCreation(append(parts, name), func() error {
 		if m.DryRun {
 			return nil
