@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/revokedpath"
@@ -102,7 +103,7 @@ func (m *Machine) KeepBatchRevocations(now *Machine, version revokedpath.Version
 		}
 	}
 
-	// The present lists end all that those of the fork end. They lack only the locks that were deleted.
+	// The present filters cover those of the fork, except for the locks that were deleted since.
 	saved := p.filters
 	p.filters = now.RevokedPaths.filters
 	for _, list := range ordered.All(now.RevokedPaths.filters.byHolder) {
@@ -123,7 +124,8 @@ func (m *Machine) KeepBatchRevocations(now *Machine, version revokedpath.Version
 	}
 	listed := map[revocation]bool{} // one revocation may be in several lists
 	for _, r := range now.RevokedPaths.filters.rows() {
-		if key := (revocation{r.Version, r.nameInReport()}); version.Before(r.Version) && !r.isLock() && !listed[key] {
+		key := revocation{r.Version, r.nameInReport()}
+		if version.Before(r.Version) && !r.isLock() && !listed[key] {
 			listed[key] = true
 			ended.Add(ChangeOfBatchFilter, RestoreEnded, key.filter)
 		}
@@ -172,21 +174,21 @@ func (m *Machine) EndTokensOfDeletedEntities(now *Machine, fork Fork, ended *Res
 }
 
 // DropFormerAlias deletes the alias of an account whose present credential may belong to a namesake. The alias stays
-// only if it grants what it grants in the present state now.
-func (m *Machine) DropFormerAlias(now *Machine, fork Fork, accessor, account string, ended *RestoreChanges) {
-	former, ok := m.Identities().EntityByAlias(accessor, account)
+// only if it has the same entity, with the same rights, in the present state now.
+func (m *Machine) DropFormerAlias(now *Machine, fork Fork, mt *mount.Mount, account string, ended *RestoreChanges) {
+	former, ok := m.Identities().EntityByAlias(mt.Accessor, account)
 	if !ok {
 		return
 	}
-	present, hasOwner := now.Identities().EntityByAlias(accessor, account)
+	present, hasOwner := now.Identities().EntityByAlias(mt.Accessor, account)
 	if hasOwner && present.ID == former.ID && former.SameRights(&present) {
 		return
 	}
 	for a := range former.Aliases.All {
-		if a.Mount == accessor && fork.Shares(a.Created) {
+		if a.Mount == mt.Accessor && fork.Shares(a.Created) {
 			stamp := identity.Stamp{At: m.Meta.At, Epoch: m.Rules.Epoch}
 			m.Entities.Store.DeleteAlias(a.ID, stamp)
-			ended.Add(changeOfAlias, RestoreEnded, a.Name)
+			ended.Add(changeOfAlias, RestoreEnded, mt.Path+a.Name)
 		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A snapshot comes without the later log. But a credential that only the snapshot has must have ended, if it is older
-// than the core.Fork of the two histories. A Rewind passes the gaps of an archive in that way, so the restore of a
-// snapshot is a Rewind with nothing but a gap.
+// A snapshot comes without the later log, so the restore compares states. A credential that only the snapshot has must
+// have ended, if it is older than the core.Fork of the two histories. A Rewind makes the same comparison for a gap in
+// an archive, so this file uses one whose whole log is a gap.
 
 // mergeKeepingEnds is Merge for a present state that shares a history with m. m has the present renewals.
 func mergeKeepingEnds(m, now *core.Machine, fork core.Fork, way core.Way) RestoreReport {
@@ -85,7 +85,7 @@ func keepEndedEntries(m, now *core.Machine, fork core.Fork, changes *core.Restor
 		}
 		m.Mounts.SetStorage(mt.UUID, s.restored)
 		for _, account := range s.namesakes {
-			m.DropFormerAlias(now, fork, mt.Accessor, account, changes)
+			m.DropFormerAlias(now, fork, &mt, account, changes)
 		}
 	}
 }
@@ -102,7 +102,9 @@ type endedEntries struct {
 // keepMarks copies the present records of revocations or uses.
 func (s *endedEntries) keepMarks(o storage.Object) {
 	s.present.Walk(o.Prefix, func(key string, e storage.Entry) bool {
-		if old := s.restored.Find(key); old.Version != 0 && (bytes.Equal(old.Value, e.Value) || !s.fork.Supersedes(e, old)) {
+		old := s.restored.Find(key)
+		isNewer := !bytes.Equal(old.Value, e.Value) && s.fork.Supersedes(e, old)
+		if old.Version != 0 && !isNewer {
 			return true
 		}
 		s.restored = s.restored.Put(key, e)
@@ -129,7 +131,7 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 		switch isSuperseded := s.fork.Supersedes(e, old); {
 		case e.Version == 0 && (isSuperseded || precedesFork):
 			s.restored = s.restored.Delete(key)
-		case isSuperseded && hasOtherSecret(old.Value, e.Value, o.SecretFields):
+		case isSuperseded && differIn(old.Value, e.Value, o.SecretFields):
 			s.restored = s.restored.Put(key, e)
 			renewed = append(renewed, key)
 			s.namesakes = append(s.namesakes, accountsOfNewHolder(o, path.Base(key), old.Value, e.Value)...)
@@ -157,16 +159,16 @@ func (s *endedEntries) keepEnds(o storage.Object) {
 // accountsOfNewHolder returns the accounts of an entry with another secret, unless its time of creation proves that
 // the holder is the same.
 func accountsOfNewHolder(o storage.Object, name string, old, present []byte) []string {
-	sameHolder := o.CreatedField != "" && !hasOtherSecret(old, present, []string{o.CreatedField})
+	sameHolder := o.CreatedField != "" && !differIn(old, present, []string{o.CreatedField})
 	if o.Accounts == nil || sameHolder {
 		return nil
 	}
 	return slices.Concat(o.Accounts(name, old), o.Accounts(name, present))
 }
 
-// hasOtherSecret reports whether two different values of an entry differ in one of the JSON fields. Without fields,
-// the whole entry is the secret.
-func hasOtherSecret(old, present []byte, fields []string) bool {
+// differIn reports whether two unequal values of an entry differ in one of the JSON fields. No fields stand for the
+// whole entry.
+func differIn(old, present []byte, fields []string) bool {
 	return len(fields) == 0 || slices.ContainsFunc(fields, func(name string) bool {
 		return !bytes.Equal(storage.Field[json.RawMessage](old, name), storage.Field[json.RawMessage](present, name))
 	})

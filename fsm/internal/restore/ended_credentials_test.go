@@ -2,9 +2,12 @@ package restore_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -143,5 +146,31 @@ func TestForwardRestoreEndsOnlyUsersThatPrecedeTheFork(t *testing.T) {
 		if got := newer.Mounts.Storage(mt.UUID).Find("user/"+name).Version != 0; got != want {
 			t.Errorf("the user %s exists: %t, want %t", name, got, want)
 		}
+	}
+}
+
+func TestReportNamesADroppedAliasWithItsMount(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	mt, amy := b.EnableAuthMount("people"), b.NewEntity(1)
+	b.MustApply(amy)
+	b.MustApply(b.NewAlias(2, amy.Change.ID, mt, "amy"))
+	b.MustApply(b.Transaction(mt, fsmtest.Put("user/amy", "first")))
+	backup := b.Clone()
+	b.MustApply(&entity.DeleteEntities{Caller: b.As(b.Root), IDs: []identity.ID{amy.Change.ID}})
+	b.MustApply(b.Transaction(mt, fsmtest.Put("user/amy", "second")))
+
+	users := storage.Object{
+		Prefix: "user/", Class: storage.Credential, Admits: storage.Always,
+		Accounts: func(name string, _ []byte) []string { return []string{name} },
+	}
+	backup.SetLayouts(storage.Layouts{Methods: map[string]storage.Layout{"userpass": {Objects: []storage.Object{users}}}})
+	var got []string
+	for _, c := range restore.Merge(backup, b.M, core.Way{}).Effects.Changes {
+		if c.Kind == "entity_alias" {
+			got = c.Names
+		}
+	}
+	if want := []string{mt.Path + "amy"}; !slices.Equal(got, want) {
+		t.Errorf("got the aliases %q, want %q", got, want)
 	}
 }
