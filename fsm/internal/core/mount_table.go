@@ -321,17 +321,20 @@ func (f FrozenMounts) Rows() []RowSet {
 
 // entries yields the storage entries of all mounts, sorted by UUID and key.
 func (f FrozenMounts) entries(yield func(StorageRow) bool) {
-	more := true
-	ordered.From(f.stores, "", func(uuid string, s storage.Store) bool {
-		s.Walk("", func(key string, e storage.Entry) bool {
-			if f.unversioned {
-				e.Version = 0
-			}
-			more = yield(StorageRow{Mount: uuid, Key: key, Value: e.Value, Version: e.Version})
-			return more
-		})
-		return more
-	})
+	ordered.From(f.stores, "", func(uuid string, s storage.Store) bool { return YieldEntries(uuid, s, f.unversioned, yield) })
+}
+
+// YieldEntries yields the rows of the storage of one mount. It returns false if yield has.
+func YieldEntries(uuid string, s storage.Store, unversioned bool, yield func(StorageRow) bool) bool {
+	for key, e := range s.All {
+		if unversioned {
+			e.Version = 0
+		}
+		if !yield(StorageRow{Mount: uuid, Key: key, Value: e.Value, Version: e.Version}) {
+			return false
+		}
+	}
+	return true
 }
 
 // Compare compares the mounts, and the data of those that both states have.

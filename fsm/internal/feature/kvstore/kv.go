@@ -158,13 +158,17 @@ func (f FrozenSecrets) configs(yield func(SecretsConfigRow) bool) {
 }
 
 func (f FrozenSecrets) secretRows(yield func(SecretRow) bool) {
-	for uuid, t := range ordered.All(f.tables) {
-		for r := range t.Rows {
-			if !yield(NewSecretRow(uuid, r)) {
-				return
-			}
+	ordered.From(f.tables, "", func(uuid string, t kv.Table) bool { return YieldSecrets(uuid, t, yield) })
+}
+
+// YieldSecrets yields the rows of the secrets of one mount. It returns false if yield has.
+func YieldSecrets(uuid string, t kv.Table, yield func(SecretRow) bool) bool {
+	for r := range t.Rows {
+		if !yield(NewSecretRow(uuid, r)) {
+			return false
 		}
 	}
+	return true
 }
 
 // Compare compares the secrets of the mounts that both states have.

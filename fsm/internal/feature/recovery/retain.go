@@ -84,7 +84,8 @@ func newRetainedRow(m *core.Machine, x *core.ApplyContext, request string, home 
 	row.HomePath, _ = m.Namespaces.Table.PathOf(home)
 	if x.Caller != 0 {
 		caller := m.Tokens.Forest.Record(x.Caller)
-		row.Caller, row.CallerName = token.Accessor(strings.Clone(string(caller.Accessor))), strings.Clone(caller.DisplayName)
+		row.Caller = token.Accessor(strings.Clone(string(caller.Accessor)))
+		row.CallerName = strings.Clone(caller.DisplayName)
 	}
 	return row
 }
@@ -94,7 +95,8 @@ func retain(m *core.Machine, rules []core.RetentionRule, row retainedRow, mounts
 	byPath := map[string]*retainedMount{}
 	for _, mt := range mounts {
 		r := &retainedMount{retainedRow: row, entries: m.Mounts.Storage(mt.UUID), secrets: kvstore.Of(m).Table(mt.UUID)}
-		r.Mount, r.Settings = mt, r.secrets.Config
+		r.Mount = mt
+		r.Settings = r.secrets.Config
 		for _, rule := range rules {
 			if rule.Type == mt.Type && !rule.Protected { // one-time passwords end with their leases
 				r.entries = r.entries.DeletePrefix(rule.Prefix)

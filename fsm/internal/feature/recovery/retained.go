@@ -95,7 +95,7 @@ func (rs *Retained) put(r *retainedMount) {
 	rs.byAge = ordered.Put(rs.byAge, r.ageKey(), r, 0)
 }
 
-// remove leaves the certificates of the mount alone, as its return needs it.
+// remove drops a mount but keeps its certificates, which a returning mount needs.
 func (rs *Retained) remove(uuid string) {
 	if r := ordered.At(rs.byMount, uuid); r != nil {
 		rs.byMount = ordered.Delete(rs.byMount, uuid)
@@ -103,6 +103,7 @@ func (rs *Retained) remove(uuid string) {
 	}
 }
 
+// erase drops a mount and its certificates.
 func (rs *Retained) erase(m *core.Machine, r *retainedMount) {
 	rs.remove(r.Mount.UUID)
 	if certificates := &leases.CertificatesOf(m).Table; certificates.IsRemoved(r.Mount.UUID) {
@@ -125,10 +126,11 @@ func (rs *Retained) Sweep(m *core.Machine) {
 	}
 	left := core.ClearStep
 	for _, r := range ordered.All(rs.byAge) {
-		if left--; left < 0 || r.deadline() > m.Meta.At {
+		if left == 0 || r.deadline() > m.Meta.At {
 			return
 		}
 		rs.erase(m, r)
+		left--
 	}
 }
 
@@ -288,26 +290,15 @@ func (f FrozenRetained) headers(yield func(retainedRow) bool) {
 }
 
 func (f FrozenRetained) entries(yield func(core.StorageRow) bool) {
-	for _, r := range ordered.All(f.byAge) {
-		for key, e := range r.entries.All {
-			if f.unversioned {
-				e.Version = 0
-			}
-			if !yield(core.StorageRow{Mount: r.Mount.UUID, Key: key, Value: e.Value, Version: e.Version}) {
-				return
-			}
-		}
-	}
+	ordered.From(f.byAge, "", func(_ string, r *retainedMount) bool {
+		return core.YieldEntries(r.Mount.UUID, r.entries, f.unversioned, yield)
+	})
 }
 
 func (f FrozenRetained) secrets(yield func(kvstore.SecretRow) bool) {
-	for _, r := range ordered.All(f.byAge) {
-		for row := range r.secrets.Rows {
-			if !yield(kvstore.NewSecretRow(r.Mount.UUID, row)) {
-				return
-			}
-		}
-	}
+	ordered.From(f.byAge, "", func(_ string, r *retainedMount) bool {
+		return kvstore.YieldSecrets(r.Mount.UUID, r.secrets, yield)
+	})
 }
 
 // RetainedRequest describes what is retained of one request.

@@ -152,20 +152,16 @@ func (f frozenStages) Rows() []core.RowSet {
 
 func (f frozenStages) entries(yield func(core.StorageRow) bool) {
 	for _, s := range f {
-		for key, e := range s.entries.All {
-			if !yield(core.StorageRow{Mount: s.Mount, Key: key, Value: e.Value, Version: e.Version}) {
-				return
-			}
+		if !core.YieldEntries(s.Mount, s.entries, false, yield) {
+			return
 		}
 	}
 }
 
 func (f frozenStages) secrets(yield func(kvstore.SecretRow) bool) {
 	for _, s := range f {
-		for r := range s.secrets.Rows {
-			if !yield(kvstore.NewSecretRow(s.Mount, r)) {
-				return
-			}
+		if !kvstore.YieldSecrets(s.Mount, s.secrets, yield) {
+			return
 		}
 	}
 }
