@@ -135,8 +135,9 @@ func (svc *Service) FindPending(ctx context.Context) error {
 	if version < encryptedBackupVersion {
 		return nil
 	}
-	// Clients need no token for this, so one search runs at a time, and serves all who have waited for it.
-	r, asked := &svc.remote, time.Now()
+	// Clients need no token for this, so one search runs at a time, and the waiting requests share the next one.
+	asked := time.Now()
+	r := &svc.remote
 	r.searching.Lock()
 	defer r.searching.Unlock()
 	if !r.searched.After(asked) {

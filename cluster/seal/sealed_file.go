@@ -37,7 +37,9 @@ func (k *Keeper) SealCredentials(purpose string, encode func([]StoredKey) ([]byt
 	var stored []StoredKey
 	for _, key := range append(former, present) {
 		if key != nil && len(former) > 0 {
-			stored = append(stored, StoredKey{Type: key.sealType, WrappedKey: key.wrapped, Key: key.plain[:], Recipients: key.recipients})
+			stored = append(stored, StoredKey{
+				Type: key.sealType, WrappedKey: key.wrapped, Key: key.plain[:], Recipients: key.recipients,
+			})
 		}
 	}
 	k.mu.Lock()

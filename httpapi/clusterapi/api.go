@@ -22,7 +22,7 @@ type API struct {
 	UnsealKeys      UnsealKeys  // nil for a node without unseal keys
 	Ceremonies      Ceremonies  // nil keeps each attempt at its node
 	SealNode        func()      // nil for a node that cannot wait for unseal keys
-	ImpliesSeal     func() bool // may be nil
+	ImpliesSeal     func() bool // reports that the node has no seal, and no block about one; may be nil
 	SealAPI         func()      // closes the API of a node without a seal; nil outside of development
 	Autopilot       Autopilot
 	Voters          Voters

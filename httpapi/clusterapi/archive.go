@@ -243,9 +243,9 @@ func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {
 	engine.Set(f, "retention", &c.Retention)
 	engine.Set(f, "base_interval", &c.BaseInterval)
 	engine.Set(f, "stop_after", &c.StopAfter)
-	if !f.Has("has_standby") {
-		c.HasStandby = c.HasStandby || c.StopAfter != 0
-	} else if c.HasStandby = f.Boolean("has_standby"); !c.HasStandby && !f.Has("stop_after") {
+	c.HasStandby = c.HasStandby || c.StopAfter != 0
+	engine.Set(f, "has_standby", &c.HasStandby)
+	if !c.HasStandby && !f.Has("stop_after") {
 		c.StopAfter = 0
 	}
 }

@@ -66,9 +66,10 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 
 // takesUnsealKeys reports whether the configuration of this node has or implies the seal "shamir".
 func (a *API) takesUnsealKeys() bool {
-	implied := a.ImpliesSeal != nil && a.ImpliesSeal()
-	return implied || a.Cluster.Status().Seal.Configured == fsm.ShamirSeal
+	return a.impliesSeal() || a.Cluster.Status().Seal.Configured == fsm.ShamirSeal
 }
+
+func (a *API) impliesSeal() bool { return a.ImpliesSeal != nil && a.ImpliesSeal() }
 
 // initializeSealed creates a cluster whose unseal keys are its seal. As in Vault, the node is sealed
 // afterwards.

@@ -58,7 +58,7 @@ func (a *API) CollectMetrics(n request.Cluster, yield func(metric.Metric)) {
 	yield(metric.Metric{ID: metric.HolderRevocations, Value: float64(f.HolderRevocations)})
 	yield(metric.Metric{ID: metric.BlockingScans, Value: float64(f.FullScans)})
 	// The registry sorts the metrics, so map order does not matter.
-	for state, n := range revocationsByState(&f) {
+	for state, n := range f.Revocations.ByState() {
 		yield(metric.Metric{ID: metric.Revocations, LabelValue: state, Value: float64(n)})
 	}
 	st := a.Cluster.Status()

@@ -13,7 +13,7 @@ const reviveCredentials = "revive_credentials"
 
 // showEndedCredentials adds to the data of the restore of a snapshot how many credentials stay ended. If the restore
 // revives them instead, a warning gives the reason.
-func showEndedCredentials(rq *request.Context, c *fsm.RestoreReport, o fsm.RestoreOptions, data map[string]any) map[string]any {
+func showEndedCredentials(rq *request.Context, c *fsm.RestoreReport, o fsm.RestoreOptions, data map[string]any) {
 	const verdict = "ENDED CREDENTIALS WORK AGAIN, such as revoked tokens, old passwords and deleted users"
 	switch {
 	case c.KeepsEnded:
@@ -43,10 +43,9 @@ func showEndedCredentials(rq *request.Context, c *fsm.RestoreReport, o fsm.Resto
 		rq.Warn("%s. This cluster's state does not descend from the snapshot, so it cannot know what has ended since. "+
 			"End them again after the restore.", verdict)
 	}
-	return data
 }
 
-// warnOfCaller says that the caller's token is younger than all that the restored state shares with the present one.
+// warnOfCaller warns if the restored state lacks the caller's token, because that is too new.
 func warnOfCaller(rq *request.Context, c *fsm.RestoreReport, source string) {
 	if rq.Caller.Created <= cmp.Or(c.DiscardedAfter, c.At) {
 		return

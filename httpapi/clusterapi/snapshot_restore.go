@@ -74,7 +74,9 @@ func (a *API) restoreFrom(rq *request.Context, o fsm.RestoreOptions) (*wire.Resp
 			c.Keys.UnsealThreshold)
 		return wire.System(showLocked(rq, &c, o.Rehearsal)), nil
 	}
-	return wire.System(showEndedCredentials(rq, &c, o, showRestore(rq, &c, "snapshot", o.Rehearsal))), nil
+	data := showRestore(rq, &c, "snapshot", o.Rehearsal)
+	showEndedCredentials(rq, &c, o, data)
+	return wire.System(data), nil
 }
 
 // restorer is implemented by Snapshots that take all options of a restore.
@@ -160,7 +162,9 @@ func (a *API) previewRestore(rq *request.Context, o fsm.RestoreOptions) (*wire.R
 		data["dry_run"] = true
 		return wire.System(data), nil
 	}
-	return wire.System(showEndedCredentials(rq, &c, o, showPreview(rq, &c, "snapshot", o.Rehearsal))), nil
+	data := showPreview(rq, &c, "snapshot", o.Rehearsal)
+	showEndedCredentials(rq, &c, o, data)
+	return wire.System(data), nil
 }
 
 // showLocked returns what a restore and its preview know of a snapshot that the cluster cannot open.
@@ -192,8 +196,7 @@ func showPreview(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 // warnOfKeysInClear warns if another cluster's secrets come to a node that has no seal, although its configuration
 // does not ask for that. A snapshot that the client has decrypted does not show whether its cluster has a seal.
 func (a *API) warnOfKeysInClear(rq *request.Context, c *fsm.RestoreReport) {
-	inClear := a.ImpliesSeal != nil && a.ImpliesSeal()
-	if inClear && c.Cluster != rq.State.Cluster.ClusterID {
+	if a.impliesSeal() && c.Cluster != rq.State.Cluster.ClusterID {
 		rq.Warn("KEYS IN CLEAR: this node has no seal, so a copy of its data directory reveals the restored secrets. " +
 			"Seal each node with `grove operator unseal -migrate`, or add a seal block")
 	}

@@ -141,7 +141,7 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 		tokens, f.Created = state.TokenCount(rq.State.Now), state.Header().Forest.NextSeq-1
 	}
 	requests, refused, failed := a.Metrics.RequestCounts()
-	data["tokens"], data["leases"], data["revocations"] = tokens, f.Leases, revocationsByState(&f)
+	data["tokens"], data["leases"], data["revocations"] = tokens, f.Leases, f.Revocations.ByState()
 	data["memory"] = memorySummary(rq.Node.Memory())
 	data["counters"] = map[string]uint64{
 		"requests": requests, "refused": refused, "failed": failed,
@@ -152,8 +152,4 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 	}
 	a.addQuorum(data)
 	return wire.System(data), nil
-}
-
-func revocationsByState(f *fsm.Metrics) map[string]int {
-	return f.Revocations.ByState()
 }

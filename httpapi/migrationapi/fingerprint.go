@@ -41,7 +41,8 @@ func fingerprintWrites(rq *request.Context) (writes []fsm.Write, _ error) {
 func readFingerprints(rq *request.Context, s storage.Store) (byName map[string]string, err error) {
 	byName = map[string]string{}
 	// A fingerprint lets its reader guess a secret. Only a token that may migrate gets them.
-	if d := rq.Scope().TokenACL(&rq.Caller, 0).Allowed(acl.Request{Op: acl.Update, Path: rq.Path}); !d.Allowed || !d.Sudo {
+	update := rq.Scope().TokenACL(&rq.Caller, 0).Allowed(acl.Request{Op: acl.Update, Path: rq.Path})
+	if !update.Allowed || !update.Sudo {
 		return byName, nil
 	}
 	s.Walk(fingerprintPrefix, func(_ string, e storage.Entry) bool {

@@ -29,10 +29,8 @@ func newAccessApprove(env *process.Env) *cobra.Command {
 				return err
 			}
 			s.describeAccessRequest(r)
-			if yes.asks(s) {
-				if err := s.mustConfirm("Approve this request?", "nothing was approved"); err != nil {
-					return err
-				}
+			if err := yes.confirm(s, "Approve this request?", "nothing was approved"); err != nil {
+				return err
 			}
 			return s.decide(r, map[string]any{})
 		})

@@ -101,7 +101,8 @@ func (s *session) readKeysFlag(flag *pflag.Flag) ([]string, error) {
 func (s *session) readKeys(file string) (keys []string, err error) {
 	if file == "" {
 		return nil, nil
-	} else if file != "-" {
+	}
+	if file != "-" {
 		text, err := textfile.Read(file)
 		return strings.Fields(text), err
 	}

@@ -140,12 +140,10 @@ func newNamespaceDelete(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "delete NAME", "Delete a child namespace with all that it holds", cobra.ExactArgs(1),
 		withChild(func(s *session, name string) error {
 			full := s.namespaceBelow(name) + "/"
-			if yes.asks(s) {
-				question := "Delete the namespace " + full + " with all its secrets, policies and tokens? " +
-					"Only a restore of the cluster brings it back."
-				if err := s.mustConfirm(question, "nothing was deleted"); err != nil {
-					return err
-				}
+			question := "Delete the namespace " + full + " with all its secrets, policies and tokens? " +
+				"Only an archive or a backup brings all of it back."
+			if err := yes.confirm(s, question, "nothing was deleted"); err != nil {
+				return err
 			}
 			a, err := s.delete("deleting namespace", namespacesPath+"/"+name, nil)
 			if err != nil || a.Data()["status"] == nil { // a warning has said that it does not exist

@@ -252,10 +252,8 @@ func newStandbyDemote(env *process.Env) *cobra.Command {
 				s.warn("After a demotion, NO SITE SERVES until one is promoted. This command cannot tell whether a " +
 					"standby is ready: `grove operator standby switchover` checks that first.")
 			}
-			if yes.asks(s) {
-				if err := s.mustConfirm("Stop serving at "+s.client.Addr+"?", "nothing was changed"); err != nil {
-					return err
-				}
+			if err := yes.confirm(s, "Stop serving at "+s.client.Addr+"?", "nothing was changed"); err != nil {
+				return err
 			}
 			if err := s.demote(); err != nil {
 				return err

@@ -10,11 +10,9 @@ func newOperatorTakeOver(env *process.Env) *cobra.Command {
 	var yes yesFlag
 	c := clientCommand(env, "take-over", "Let a restored copy replace its original",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			if yes.asks(s) {
-				question := "Has the original stopped for good? Otherwise " + s.client.Addr + " locks out its applications."
-				if err := s.mustConfirm(question, "nothing was taken over"); err != nil {
-					return err
-				}
+			question := "Has the original stopped for good? Otherwise " + s.client.Addr + " locks out its applications."
+			if err := yes.confirm(s, question, "nothing was taken over"); err != nil {
+				return err
 			}
 			if _, err := s.put("taking over", "sys/grove/take-over", nil); err != nil {
 				return err

@@ -33,8 +33,9 @@ var requestIDForm = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`
 
 // undoFlags describe the undo of one request.
 type undoFlags struct {
-	dryRun, yes bool
-	to          string
+	dryRun bool
+	yes    yesFlag
+	to     string
 }
 
 func newUndo(env *process.Env) *cobra.Command {
@@ -63,8 +64,9 @@ func newUndo(env *process.Env) *cobra.Command {
 			return s.undoRequest(id, f)
 		})
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would return, but change nothing")
-	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask at a terminal")
-	c.Flags().StringVar(&f.to, "to", "", "bring a retained mount back at this path of its namespace, or a retained namespace under this name")
+	f.yes.register(c)
+	c.Flags().StringVar(&f.to, "to", "",
+		"bring a retained mount back at this path of its namespace, or a retained namespace under this name")
 	c.Flags().BoolVar(&erase, "erase", false, "erase the retained mounts of the request now, instead of bringing them back")
 	c.Flags().BoolVar(&list.retained, "retained", false, "list only the requests whose mounts are retained")
 	c.Flags().StringVar(&list.search, "search", "", "list only the requests whose ID, caller or action has this text")
@@ -72,10 +74,9 @@ func newUndo(env *process.Env) *cobra.Command {
 	return c
 }
 
-func (s *session) eraseRetained(id string, yes bool) error {
-	asks := !yes && s.canConfirm() && !s.client.PrintsOnly()
-	if asks && !s.confirm("Erase the keys and secrets that are retained of this request?") {
-		return errors.New("nothing was erased")
+func (s *session) eraseRetained(id string, yes yesFlag) error {
+	if err := yes.confirm(s, "Erase the keys and secrets that are retained of this request?", "nothing was erased"); err != nil {
+		return err
 	}
 	if _, err := s.delete("erasing the retained mounts", undoPath+"/"+id, nil); err != nil {
 		return err
@@ -85,7 +86,7 @@ func (s *session) eraseRetained(id string, yes bool) error {
 
 func (s *session) undoRequest(id string, f undoFlags) error {
 	s.client.ExtendDefaultTimeout(fsm.ReplayTimeout)
-	if !f.dryRun && !f.yes && s.canConfirm() && !s.client.PrintsOnly() {
+	if !f.dryRun && f.yes.asks(s) {
 		if err := s.confirmUndo(id, f.to); err != nil {
 			return err
 		}

@@ -28,7 +28,8 @@ func (f *undoListFlags) print(s *session) error {
 	if err != nil {
 		return err
 	}
-	if isEmpty := fmt.Sprint(a.Data()["total"]) == "0"; isEmpty && a.Data()["archive"] == false && !f.retained {
+	isEmpty := fmt.Sprint(a.Data()["total"]) == "0"
+	if isEmpty && a.Data()["archive"] == false && !f.retained {
 		return process.Exit(2, errors.New("there is no undo, because this cluster has no archive: "+
 			"an operator starts one for later requests with `grove operator archive enable`"))
 	}

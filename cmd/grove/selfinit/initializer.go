@@ -122,9 +122,10 @@ func (si *Initializer) Run(ctx context.Context) error {
 			return nil
 		}
 	}
-	if err := si.found(ctx); errors.Is(err, ErrNeedsSeal) {
+	switch err := si.found(ctx); {
+	case errors.Is(err, ErrNeedsSeal):
 		return err
-	} else if err != nil {
+	case err != nil:
 		return fmt.Errorf("%w. Correct the cause and start the node again: "+
 			"it continues with the first request that has not succeeded", err)
 	}

@@ -251,7 +251,8 @@ func importIssuer(ctx context.Context, rq *engine.Request) (*engine.Response, er
 	if err != nil {
 		return nil, err
 	}
-	name, asDefault, guarded := rq.Text("issuer_name"), rq.Boolean("set_default"), a.isGuarded(rq)
+	name, asDefault := rq.Text("issuer_name"), rq.Boolean("set_default")
+	guarded := a.isGuarded(rq)
 	if guarded && name == "" && generatesKey(rq) {
 		return nil, engine.Invalid("keys are already configured: to generate a further one, give it a new issuer_name")
 	}

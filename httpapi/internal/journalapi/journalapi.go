@@ -59,11 +59,12 @@ func list(rq *request.Context) (*wire.Response, error) {
 	entries, total := journal.Select(limit, func(e *fsm.JournalEntry) bool {
 		_, isRetained := withRetained[e.ID]
 		inArchive := archive.Enabled() && e.At.Add(archive.Retention) > rq.State.Now
-		if !inArchive || (onlyRetained && !isRetained) || !contains(search, e.ID, e.Note.Caller, e.Note.CallerName, action(e)) {
-			return false
+		isCandidate := inArchive && (isRetained || !onlyRetained)
+		matches := isCandidate && contains(search, e.ID, e.Note.Caller, e.Note.CallerName, action(e))
+		if matches {
+			delete(unlisted, e.ID)
 		}
-		delete(unlisted, e.ID)
-		return true
+		return matches
 	})
 	data := &wire.DestructiveRequests{Archive: archive.Enabled(), Requests: []wire.DestructiveRequest{}, Total: total + len(unlisted)}
 	for i := range entries {

@@ -65,7 +65,7 @@ func mentionRetained(report *fsm.UndoReport) {
 	}
 }
 
-// alreadyUndone is the report for the repeat of an undo that the archive lacks. It lacks the time of the request.
+// alreadyUndone reports the repeat of an undo. Only an archive would know the time and the objects of the request.
 func alreadyUndone(ask fsm.UndoRequest) fsm.UndoReport {
 	none := []fsm.UndoGroup{}
 	return fsm.UndoReport{

@@ -61,30 +61,25 @@ func undo(rq *request.Context, ask fsm.UndoRequest) (fsm.UndoReport, error) {
 	var isUndone bool
 	rq.Cluster().View(func(v fsm.ClusterView) { retained, isUndone = v.Retained(), v.IsUndone(ask.ID) })
 	isRetained := retained.Has(ask.ID, ask.Now)
-	undoer, ok := rq.Cluster().Undoer()
+
+	report, err := undoFromArchive(rq, ask)
+	lacksArchive := errors.Is(err, errNoArchive)
 	switch {
-	case ok && rq.Node.Archives():
-		report, err := undoFromArchive(rq, undoer, ask)
-		if isUndone && !isRetained && isNotArchived(err) {
-			return alreadyUndone(ask), nil
-		}
-		if !isRetained {
-			return report, err
-		}
-		if !isBeyondArchive(&report, err) {
-			mentionRetained(&report)
-			return report, err
-		}
+	case isRetained && (lacksArchive || isBeyondArchive(&report, err)):
+		return undoRetained(rq, ask)
 	case isRetained:
-	case isUndone:
+		mentionRetained(&report)
+	case isUndone && (lacksArchive || isNotArchived(err)):
 		return alreadyUndone(ask), nil
-	default:
-		return fsm.UndoReport{}, errNoArchive
 	}
-	return undoRetained(rq, ask)
+	return report, err
 }
 
-func undoFromArchive(rq *request.Context, undoer request.Undoer, ask fsm.UndoRequest) (fsm.UndoReport, error) {
+func undoFromArchive(rq *request.Context, ask fsm.UndoRequest) (fsm.UndoReport, error) {
+	undoer, ok := rq.Cluster().Undoer()
+	if !ok || !rq.Node.Archives() {
+		return fsm.UndoReport{}, errNoArchive
+	}
 	if err := moment.AllowReplay(rq); err != nil {
 		return fsm.UndoReport{}, err
 	}
