@@ -38,6 +38,12 @@ func (s *Store) Unreadable() <-chan struct{} { return s.disk.Unreadable() }
 // Size returns the disk space of the log in bytes.
 func (s *Store) Size() (int64, error) { return s.disk.Size() }
 
+// CanShrink reports whether the log has a segment besides the last one, which Compact always keeps.
+func (s *Store) CanShrink() bool {
+	names, err := segmentNames(s.disk.dir)
+	return err == nil && len(names) > 1
+}
+
 // Compact deletes the oldest entries until the log has at most size bytes. It keeps all entries
 // after the latest snapshot, which ends at index snapshot.
 func (s *Store) Compact(size int64, snapshot uint64) error {

@@ -14,11 +14,11 @@ import (
 	"github.com/tokengrove/grove/test/poll"
 )
 
-// smallDisk returns a file system with room for two segments, and a function that takes all its free room.
-func smallDisk(t *testing.T) (dir string, fill func()) {
+// smallDisk returns a file system of that many MiB, and a function that takes all its free room.
+func smallDisk(t *testing.T, mebibytes int) (dir string, fill func()) {
 	t.Helper()
 	dir = t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=20m"); err != nil {
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", mebibytes)); err != nil {
 		t.Skipf("NO FULL DISKS: mounting is not permitted: %v", err)
 	}
 	ballast, err := os.Create(filepath.Join(dir, "ballast"))
@@ -63,7 +63,7 @@ func openDefaultLog(t *testing.T, dir string) testLog {
 // writer takes all room that the log frees, also during restarts.
 func TestTruncationsOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	dir, fill := smallDisk(t)
+	dir, fill := smallDisk(t, 20)
 	o := openDefaultLog(t, dir)
 	o.append(t, 1, 2)
 	o.files.busy.Wait()
@@ -90,7 +90,7 @@ func TestTruncationsOnAFullDisk(t *testing.T) {
 
 func TestSpareOutlivesARestartOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	dir, fill := smallDisk(t)
+	dir, fill := smallDisk(t, 20)
 	o := openDefaultLog(t, dir)
 	o.files.busy.Wait()
 	if err := o.close(); err != nil {
@@ -112,7 +112,7 @@ func TestSpareOutlivesARestartOnAFullDisk(t *testing.T) {
 // A follower goes on writing until it needs a segment for which there is no inode.
 func TestLogOpensWithoutFreeInodes(t *testing.T) {
 	t.Parallel()
-	dir, _ := smallDisk(t)
+	dir, _ := smallDisk(t, 20)
 	limitInodes := func(option string) {
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", syscall.MS_REMOUNT, option); err != nil {
 			t.Fatal(err)
@@ -154,4 +154,41 @@ func TestLogOpensWithoutFreeInodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	openTestLog(t, dir, 0).verify(t, 1, last+1)
+}
+
+// TestReserveHasRoomForASnapshot: the last spare has become a segment, so the reserve is the end of that segment.
+func TestReserveHasRoomForASnapshot(t *testing.T) {
+	t.Parallel()
+	dir, fill := smallDisk(t, 40)
+	o := openDefaultLog(t, dir)
+	index := uint64(0)
+	growTo := func(segments int) {
+		for names := []string{}; len(names) < segments; names, _ = segmentNames(o.dir) {
+			index++
+			e := testEntry(index)
+			e.Data, e.Extensions = make([]byte, 100_000), nil
+			if err := errors.Join(EnsureChecksum(e), o.StoreLog(e)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	growTo(2)
+	o.files.busy.Wait()
+	fill()
+	growTo(3)
+	s := NewStore(o.Log, nil, func() error { return nil })
+	defer s.Close()
+	s.disk = o.Log
+	poll.Until(t, "the disk counts as full", s.Full)
+
+	snapshot := func(name string) func() error {
+		return func() error { return os.WriteFile(filepath.Join(dir, name), make([]byte, 2<<20), 0o600) }
+	}
+	if err := s.WithReserve(snapshot("first")); err != nil {
+		t.Errorf("got %v, want room for a snapshot of 2 MiB", err)
+	}
+	fill()
+	if err := s.WithReserve(snapshot("second")); !isDiskFull(err) {
+		t.Errorf("got %v, want a full disk, because the rest of the reserve is for elections", err)
+	}
 }

@@ -119,6 +119,8 @@ type segmentFiles struct {
 	size    uint64        // of a segment
 	closing chan struct{} // closed by close
 	full    atomic.Bool   // the disk has no room for a whole spare segment; changes under mu
+	filled  chan struct{} // gets a value when full becomes true; has a buffer of one
+	lent    atomic.Bool   // a snapshot may use the free room; see Store.WithReserve
 
 	mu      sync.Mutex
 	spare   *os.File // the next segment, already filled
@@ -138,7 +140,7 @@ func newSegmentFiles(dir string, size int, p *diskRetrier) (*segmentFiles, error
 	}
 	return &segmentFiles{
 		FS: walfs.New(), dir: dir, folder: folder, fill: fillFile, retrier: p, size: uint64(size),
-		closing: make(chan struct{}), spare: spare,
+		closing: make(chan struct{}), filled: make(chan struct{}, 1), spare: spare,
 	}, nil
 }
 

@@ -149,7 +149,7 @@ func TestCutSparesAChecksumOfZeros(t *testing.T) {
 	if err := os.WriteFile(path, append([]byte{frameCommit}, make([]byte, 99)...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for cutZeros(path, 1) {
+	for cutZeros(path, 1, frameBytes) {
 	}
 	if got, err := os.ReadFile(path); err != nil || len(got) < frameBytes || len(got) > 2*frameBytes {
 		t.Errorf("got %d bytes, %v, want the whole commit frame and little more", len(got), err)

@@ -38,6 +38,42 @@ func (s *Store) Full() bool {
 	return s.disk != nil && (s.disk.files.full.Load() || isDiskFull(s.disk.Blocked()))
 }
 
+// Filled yields a value when the disk has become full.
+func (s *Store) Filled() <-chan struct{} { return s.disk.files.filled }
+
+// WithReserve runs f, which takes a snapshot, with a part of the reserve as free room on a full disk.
+// Afterwards the spare takes back the room that is still free.
+func (s *Store) WithReserve(f func() error) error {
+	if !s.Full() {
+		return f()
+	}
+	files := s.disk.files
+	files.lent.Store(true)
+	defer files.lent.Store(false)
+	nothing := func() error { return nil }
+	if err := s.write(false, func() error { files.lend(); return nil }, nothing); err != nil {
+		return err
+	}
+	return f()
+}
+
+// lend frees up to half a segment, and keeps at least as much for elections. It frees nothing for a log
+// of two segments, whose compaction would not make room for the snapshot and a whole spare. No append
+// may be under way.
+func (s *segmentFiles) lend() {
+	names, err := segmentNames(s.dir)
+	if err != nil || len(names) <= 2 || !s.full.Load() || s.checkFolder() != nil {
+		return
+	}
+	last, half := filepath.Join(s.dir, names[len(names)-1]), int64(s.size/2)
+	step := half / 8
+	for range 8 {
+		if !s.shrinkSpare(step, syscall.ENOSPC) && !cutZeros(last, step, half) {
+			return
+		}
+	}
+}
+
 // openSpare opens the spare of an earlier process. Unless that is a regular file of at most size
 // bytes that are all zero, openSpare deletes it and returns nil. The content matters because, after
 // a power failure, the spare's name can still belong to a file that has become a segment.
@@ -129,6 +165,9 @@ func (s *segmentFiles) pause() bool {
 func (s *segmentFiles) completeSpare() (ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.lent.Load() && s.full.Load() {
+		return false
+	}
 	err := s.checkFolder()
 	if err == nil && s.spare != nil {
 		err = writeZeros(s.spare, s.size)
@@ -152,6 +191,10 @@ func (s *segmentFiles) setFull(err error) {
 	switch was := s.full.Swap(err != nil); {
 	case err != nil && !was:
 		s.retrier.log.Error("the disk of the log is full: free or enlarge it", "error", err)
+		select {
+		case s.filled <- struct{}{}:
+		default:
+		}
 	case err == nil && was:
 		s.retrier.log.Info("the disk of the log has room again")
 	}
@@ -189,7 +232,7 @@ func (s *segmentFiles) shrinkSegment(n int64) bool {
 		return false
 	}
 	for _, name := range names {
-		if cutZeros(filepath.Join(s.dir, name), n) {
+		if cutZeros(filepath.Join(s.dir, name), n, frameBytes) {
 			return true
 		}
 	}
@@ -197,9 +240,9 @@ func (s *segmentFiles) shrinkSegment(n int64) bool {
 }
 
 // cutZeros shortens a segment by n bytes if they are unused. Each batch ends with a commit frame,
-// whose first byte is not zero. The checksum in that frame can end with zeros, so the frameBytes
-// bytes before the cut must be zero too, or the cut could shorten the frame.
-func cutZeros(path string, n int64) bool {
+// whose first byte is not zero. The checksum in that frame can end with zeros, so the keep
+// bytes before the cut must be zero too. With fewer than frameBytes, the cut could shorten the frame.
+func cutZeros(path string, n, keep int64) bool {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return false
@@ -210,5 +253,5 @@ func cutZeros(path string, n int64) bool {
 		return false
 	}
 	size := info.Size() - n
-	return size >= frameBytes && hasOnlyZeros(f, size-frameBytes, info.Size()) && f.Truncate(size) == nil
+	return size >= keep && hasOnlyZeros(f, size-keep, info.Size()) && f.Truncate(size) == nil
 }

@@ -68,6 +68,7 @@ type Config struct {
 type Runner struct {
 	cfg       Config
 	transport rafttransport.Transport // set under the identity lock, before Config.Raft has its instance
+	snapshots *snapshotstore.Store    // like transport
 }
 
 // New returns a Runner that has not started Raft.
@@ -131,6 +132,7 @@ func (rr *Runner) startRaft(store *raftlog.Store) error {
 		return errors.Join(fmt.Errorf("starting raft: %w", err), trans.Close(), store.Close())
 	}
 	rr.transport = trans
+	rr.snapshots = snaps
 	rr.cfg.Raft.Set(r, store)
 	rr.cfg.OnStart(r, notify)
 	return nil
