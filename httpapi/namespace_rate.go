@@ -32,12 +32,14 @@ func (p *pipeline) countForNamespace(party request.Party, refused bool) error {
 	return rq.Pacer().AdmitToTeam(home, traffic)
 }
 
-// delayTeamRefusal delays a refusal to slow its client down. It does so if a namespace has used up
-// its rate or its team's share of the processors, or if the client logs in too often outside of the
-// root namespace.
+// delayTeamRefusal delays a refusal to slow its client down. It does so if a namespace is full, or
+// has used up its rate or its team's share of the processors, or if the client logs in too often
+// outside of the root namespace.
 func (p *pipeline) delayTeamRefusal(err error) {
 	rq := p.rq
-	if !rq.Pacer().IsOverTeamRate() && (rq.InRoot() || !errors.Is(err, errTooManyLogins)) {
+	isFull := err != nil && rq.Outcome.NamespaceFull
+	tooManyLogins := !rq.InRoot() && errors.Is(err, errTooManyLogins)
+	if !isFull && !tooManyLogins && !rq.Pacer().IsOverTeamRate() {
 		return
 	}
 	// The answer already names the limit, so the pause must not list the request as a slow one.

@@ -289,6 +289,20 @@ func (w *busyWriter) Write(b []byte) (int, error) {
 	return w.ResponseRecorder.Write(b)
 }
 
+func TestRefusalByAFullNamespaceIsDelayed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		team := root.child("team")
+		root.set(limitsOf+"team", obj{"tokens": 1})
+		team.set("auth/token/create", nil)
+		start := time.Now()
+		if team.post("auth/token/create", obj{}).Refused(429, "tokens"); time.Since(start) != limit.RefusalPause {
+			t.Errorf("the refusal has taken %v, want %v", time.Since(start), limit.RefusalPause)
+		}
+	})
+}
+
 func TestRefusedLoginAtATeamIsDelayed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

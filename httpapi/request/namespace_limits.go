@@ -50,10 +50,12 @@ var limitOfReason = map[refusal.Reason]NamespaceLimit{
 }
 
 // namespaceLimitError returns the error for a refusal by the limit of a namespace, and nil for any other result.
-func (n *Node) namespaceLimitError(r *fsm.Result) error {
+func (mt Meter) namespaceLimitError(r *fsm.Result) error {
 	if r.FullNamespace() == "" {
 		return nil
 	}
+	n := mt.rq.Node
+	mt.rq.Outcome.NamespaceFull = true
 	limit, message := limitOfReason[r.Refusal.Reason], r.Refusal.Error()
 	if limit == MemoryLimit {
 		message += n.adviseOfRetained(r.FullNamespace())
@@ -109,7 +111,7 @@ func (w Wrapper) checkNamespaceRoom() error {
 			}
 		}
 	})
-	return rq.Node.namespaceLimitError(&r)
+	return rq.Meter().namespaceLimitError(&r)
 }
 
 // AdmitToTeam counts the request once against the rates of a namespace and its ancestors.

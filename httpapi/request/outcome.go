@@ -26,6 +26,7 @@ type Outcome struct {
 	RateCounted     bool // a rate limit quota has admitted the request
 	Free            bool // the operation costs neither a use nor a unit of a budget
 	OverTokenBudget bool // a token budget has refused the request
+	NamespaceFull   bool // a namespace had no room for the request
 	// Waited is set if the request has waited on purpose, such as for a change that its client has
 	// asked to wait for. The duration of such a request does not count as latency.
 	Waited bool

@@ -36,7 +36,7 @@ func (p *proposal) run() (fsm.Result, error) {
 	case r.Stale:
 		return r, apierror.ErrStale
 	}
-	if err := cmp.Or(rq.Meter().budgetError(&r), rq.Node.namespaceLimitError(&r)); err != nil {
+	if err := cmp.Or(rq.Meter().budgetError(&r), rq.Meter().namespaceLimitError(&r)); err != nil {
 		rq.Outcome.Decided = true
 		return r, err
 	}
@@ -97,7 +97,7 @@ func (p *proposal) runFirstStep() (fsm.Result, error) {
 		return r, apierror.ErrStale
 	}
 	rq.Undo().decideOffer(p.command, p.ends, &r)
-	return r, cmp.Or(rq.Meter().budgetError(&r), rq.Node.namespaceLimitError(&r), r.Err())
+	return r, cmp.Or(rq.Meter().budgetError(&r), rq.Meter().namespaceLimitError(&r), r.Err())
 }
 
 // classify records the bare command and what it ends. It must run before the attach methods, whose

@@ -188,7 +188,7 @@ func (w Wrapper) WrapIfRequested(rs *wire.Response, err error) (*wire.Response, 
 	store := proposal{rq: rq, command: &p.command}
 	r, err := store.replicate()
 	if err == nil {
-		err = cmp.Or(rq.Node.namespaceLimitError(&r), r.Err())
+		err = cmp.Or(rq.Meter().namespaceLimitError(&r), r.Err())
 	}
 	if r.Code != 0 && rq.Outcome.Decided && rq.EndsCredentials(rq.Auth.route) {
 		// The request has ended credentials, and only the wrapping token was refused, as by a full
