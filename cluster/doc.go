@@ -56,6 +56,7 @@
 //	ceremony       the attempts of root generations and rekeys, in memory; below internal
 //	health         faults that show over time, or in comparison with other voters; below internal
 //	readindex      the read path: read indexes, and the age of the replica; below internal
+//	precheck       the refusal by a full limit, before a command is proposed; below internal
 //	propose        the write path: forwarding, group commit, sessions
 //	leadership     the current leader, and waiting for one
 //	slowleader     detection of a leader that is slower than its followers (below internal)

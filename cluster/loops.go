@@ -42,6 +42,7 @@ func (w *wiring) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	w.keys.StartSealLoops()
 	w.tasks.Go(func() { w.uses.Run(ctx) })
 	w.tasks.Go(func() { w.usage.Run(ctx) })
+	w.tasks.Go(func() { w.node.precheck.ReportQuotaRefusals(ctx) })
 	w.tasks.Go(func() { w.backup.WatchFolders(ctx) })
 	w.tasks.Go(func() { w.archiver.WatchClaims(ctx) })
 	w.tasks.Go(func() { w.archiver.KeepCopy(ctx) })

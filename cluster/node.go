@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/cluster/internal/guard"
 	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/internal/peernet"
+	"github.com/tokengrove/grove/cluster/internal/precheck"
 	"github.com/tokengrove/grove/cluster/internal/raftrunner"
 	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/localraft"
@@ -53,6 +54,7 @@ type Node struct {
 
 	// Writes.
 	forwarder *propose.Forwarder
+	precheck  *precheck.Service
 	preselect *preselect.Service
 	proposed  atomic.Uint64 // see ProposedIndex
 

@@ -29,6 +29,7 @@ import (
 	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/internal/nodeid"
 	"github.com/tokengrove/grove/cluster/internal/peernet"
+	"github.com/tokengrove/grove/cluster/internal/precheck"
 	"github.com/tokengrove/grove/cluster/internal/raftrunner"
 	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/internal/rejoin"
@@ -447,6 +448,9 @@ func (w *wiring) wireNode() {
 		forwarder: w.forwarder, preselect: w.preselect,
 		replica: w.replica, reads: w.reads, clocks: w.clocks,
 	}
+	n.precheck = precheck.New(precheck.Config{
+		Logger: w.cfg.Logger, Replica: w.replica, Now: w.clocks.Now, Barrier: n.Barrier, ProposeAndWait: n.proposeAndWait,
+	})
 	n.admission = &admission{
 		founder: w.founder, joiner: w.joiner, enrollment: w.enrollServer, unsealKeys: w.keys.Unseal,
 		raft: w.raft, reads: w.reads, barrier: n.Barrier, restores: w.backup,

@@ -13,10 +13,16 @@ import (
 // Propose replicates c and returns its result. It retries across leader changes, and c is applied
 // at most once. The error is an *fsm.Error: OutcomeUnknown, or certainly not applied (Unavailable,
 // or Invalid for a command that is too large or too expensive). A refusal by the state machine is
-// part of the Result.
+// part of the Result. The refusal by a full limit may come from the local replica, without a log entry.
 func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := n.checkWritable(); err != nil {
 		return fsm.Result{}, err
+	}
+	switch refusal, err := n.precheck.Check(ctx, c); {
+	case err != nil:
+		return fsm.Result{}, err
+	case refusal != nil:
+		return *refusal, nil
 	}
 	if request := fsm.PreselectionOf(c); request != "" {
 		wait := phase.Begin(ctx, phase.Commit)
@@ -38,7 +44,7 @@ func (n *Node) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Re
 	if err := n.checkWritable(); err != nil {
 		return make([]fsm.Result, len(commands)), slices.Repeat([]error{err}, len(commands))
 	}
-	results, errs := n.forwarder.ProposeAll(ctx, commands)
+	results, errs := n.precheck.CheckAll(ctx, commands, n.forwarder.ProposeAll)
 	for i := range results {
 		n.noteProposed(results[i].Index)
 	}

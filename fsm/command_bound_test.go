@@ -409,6 +409,9 @@ var workCases = append(slices.Concat(mfaWorkCases(), ticketWorkCases()), []workC
 	{leases.KindPutLeaseQuota, func(c *largeState) core.Command {
 		return c.LeaseQuota("all", quota.Selector{}, 2*fsmtest.Million, fsmtest.Million)
 	}},
+	{leases.KindRecordQuotaRefusals, func(*largeState) core.Command {
+		return &leases.RecordQuotaRefusals{Quota: "lease-count/all", Limit: 1, Requests: fsmtest.Million}
+	}},
 	{leases.KindDeleteLeaseQuota, func(c *largeState) core.Command {
 		c.ApplyEntry(c.LeaseQuota("few", quota.Selector{Mount: c.auth.Path}, 2*fsmtest.Million, 0))
 		return &leases.DeleteLeaseQuota{Caller: c.As(c.Root), Name: "few"}

@@ -303,6 +303,7 @@ func (s *contractTable) addTokens() {
 	child.Elevated, child.Token.Policies = true, []string{"a"}
 	s.eachChanges("tokens", a, &SettleTokens{Tokens: []token.Accessor{"a"}, Inherited: token.Inherited{DisplayName: "n"}})
 	s.changes("", &IssueBatch{Caller: s.root})
+	s.changes("", &RecordQuotaRefusals{Quota: "lease-count/q", Limit: 1, Requests: 2})
 	s.changes("", a, &ReportBindingRefusal{Token: "a"})
 	s.takes("tokens", limited, &UseToken{Caller: s.caller("a")})
 	s.takes("tokens", limited, &ChargeToken{Caller: s.caller("a"), Key: [32]byte{1}})

@@ -459,6 +459,7 @@ type (
 	ChangeCertificates     = leases.ChangeCertificates
 	CommitLease            = leases.CommitLease
 	DeleteLeaseQuota       = leases.DeleteLeaseQuota
+	RecordQuotaRefusals    = leases.RecordQuotaRefusals
 	EndLeases              = leases.EndLeases
 	FailRevocation         = leases.FailRevocation
 	FinishRevocation       = leases.FinishRevocation

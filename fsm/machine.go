@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/view"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Machine is the replicated state. New makes an empty one; only Apply changes it. A Machine is not
@@ -36,6 +37,20 @@ func wrapMachine(m *core.Machine, err error) (*Machine, error) {
 func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	return m.core.Apply(index, entry)
 }
+
+// Precheck reports whether a full limit would refuse c in an entry at the time now, and returns the result and
+// the events of that refusal. It leaves the state as it is, but its caller must hold the lock as for Apply.
+func (m *Machine) Precheck(c Command, now token.Instant) (r Result, events []Event, refused bool) {
+	return m.core.Precheck(c, now)
+}
+
+// RefusedLately reports whether a limit has recently refused a command in the namespace of c.
+func (m *Machine) RefusedLately(c Command, now token.Instant) bool {
+	return m.core.RefusedLately(c, now)
+}
+
+// MayGrow reports whether a limit can refuse c for lack of room.
+func MayGrow(c Command) bool { return core.MayGrow(c) }
 
 // Advance records that an entry without commands (a Raft configuration) was passed.
 func (m *Machine) Advance(index uint64) { m.core.Advance(index) }

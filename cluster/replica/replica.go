@@ -6,6 +6,7 @@ package replica
 import (
 	"fmt"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 
@@ -199,6 +200,21 @@ func (r *Replica) View(f func(*fsm.Machine)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	f(r.visibleMachine())
+}
+
+// Precheck is fsm.Machine.Precheck. A stopped replica refuses nothing.
+func (r *Replica) Precheck(c fsm.Command, now token.Instant) (result fsm.Result, events []fsm.Event, refused bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.Err() != nil {
+		return fsm.Result{}, nil, false
+	}
+	defer func() { // the HTTP server would recover, and go on with a state that is half changed
+		if cause := recover(); cause != nil {
+			r.Fail(fmt.Errorf("panic in the precheck of %T: %v\n%s", c, cause, debug.Stack()))
+		}
+	}()
+	return r.visibleMachine().Precheck(c, now)
 }
 
 // Failed returns a channel that delivers the error of Stop once.

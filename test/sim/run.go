@@ -155,6 +155,7 @@ func (r *run) step(check entryCheck) error {
 			return err
 		}
 		g.Items = append(g.Items, it)
+		r.machine.Precheck(mustCommand(it), r.model.at) // neither the model nor a replay may show a trace of it
 		r.model.quotas.machineResult = func() fsm.Result { return r.resultOfLast(g) }
 		want = append(want, r.model.step(c).copied())
 		if r.model.identities.loggedIn {

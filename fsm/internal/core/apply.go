@@ -139,7 +139,11 @@ func (m *Machine) applyObserved(c Command) Result {
 	if m.Observer != nil {
 		return m.Observer(c)
 	}
-	return m.ApplyCommand(c)
+	r := m.ApplyCommand(c)
+	if r.LacksRoom() {
+		m.refusals.note(ReachOf(c), r.At)
+	}
+	return r
 }
 
 // ApplyCommand checks and charges the caller, applies the effect, and then revokes a caller that
@@ -195,6 +199,9 @@ func (m *Machine) applyEffect(c Command, x *ApplyContext) Result {
 
 // applyIfSupported refuses a command below the cluster version that it needs.
 func (m *Machine) applyIfSupported(c Command, x *ApplyContext) Result {
+	if m.Meta.Prechecking {
+		return m.precheckEffect(c, x)
+	}
 	if v, ok := c.(Versioned); ok {
 		if need := v.Needs(); !m.Meta.Supports(need.version) {
 			return Refuse(Invalid, need.unsupported, need.version)

@@ -103,7 +103,7 @@ func NewByBatch(b *BatchToken, c Command) (*ByBatch, error) {
 func (*ByBatch) Kind() Kind                 { return KindByBatch }
 func (*ByBatch) Scoped()                    {}
 func (*ByBatch) GoingBack(*Machine) Outcome { return AsInner }
-func (*ByBatch) Traits() Traits             { return Traits{Layer: callerLayer} }
+func (*ByBatch) Traits() Traits             { return Traits{Layer: callerLayer, Prechecks: true} }
 func (c *ByBatch) Wrapped() Command         { return c.command }
 
 // AfterDecode decodes the wrapped command.

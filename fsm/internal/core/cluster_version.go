@@ -78,6 +78,7 @@ import (
 //   - EndedCredentialsVersion: the restore of a snapshot revives no credential that has ended.
 //   - TakeoverVersion: the restored state of another cluster is a copy with inherited leases until a takeover.
 //   - RetentionVersion: a disabled mount with protected keys can be undone for a week, without an archive.
+//   - PrecheckVersion: a node refuses a command at a full limit itself, and reports the refusals by quotas.
 const ClusterVersion = 11
 
 // The changes of cluster version 1. Two more have no constant here, because the proposer checks

@@ -30,6 +30,8 @@ type Traits struct {
 	// KeptIfNotFound makes a point-in-time restore apply the command's Outcome even if the command was
 	// refused with NotFound.
 	KeptIfNotFound bool
+	// Prechecks marks a command whose Apply has no effect during Machine.Precheck, which therefore runs it.
+	Prechecks bool
 	// Extra is 0 unless the command stands for several requests.
 	Extra ExtraRequests
 	// Layer is positive for a command that wraps another one, whose layer must be lower. This fixes

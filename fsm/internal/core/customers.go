@@ -97,6 +97,9 @@ func (m *Machine) createInBudgets(c *CreateToken, x *ApplyContext) Result {
 	if r, ok := b.CheckCustomerKey(&ro, outer, customer, name); !ok {
 		return r
 	}
+	if !exists && m.Meta.Prechecking {
+		return insert() // a new customer has room for a key
+	}
 	if !exists {
 		b.Table.AddCustomer(customer, name, ro.KeyPlan, b.date(x.At))
 	}

@@ -107,7 +107,7 @@ func NewForRequest(request string, c Command) (*ForRequest, error) {
 func (*ForRequest) Kind() Kind                 { return KindForRequest }
 func (*ForRequest) Scoped()                    {}
 func (*ForRequest) GoingBack(*Machine) Outcome { return AsInner }
-func (*ForRequest) Traits() Traits             { return Traits{Layer: requestLayer} }
+func (*ForRequest) Traits() Traits             { return Traits{Layer: requestLayer, Prechecks: true} }
 func (c *ForRequest) Wrapped() Command         { return c.command }
 
 // AfterDecode decodes the wrapped command.
@@ -123,7 +123,7 @@ func (c *ForRequest) Apply(m *Machine, _ *ApplyContext) Result {
 	m.Tokens.Forest.AttributeTo(c.Request)
 	defer m.Tokens.Forest.AttributeTo("")
 	var applied []func()
-	if c.Note != nil && m.Meta.Supports(UndoVersion) {
+	if c.Note != nil && m.Meta.Supports(UndoVersion) && !m.Meta.Prechecking {
 		for _, hook := range m.Hooks.NotedRequest {
 			// scope: the note names only the caller.
 			applied = append(applied, hook(m, c))

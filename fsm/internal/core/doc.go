@@ -50,7 +50,8 @@
 //
 // One budget bounds the memory of the whole state. Each area counts its part, and applyEffect
 // refuses the commands that would enlarge a full state; see Grower. The counts are estimates from
-// lengths and never read the allocator, so every replica decides alike.
+// lengths and never read the allocator, so every replica decides alike. A node can ask its
+// replica whether a limit would refuse a command, before it proposes that command; see precheck.go.
 //
 // # Reclaiming
 //

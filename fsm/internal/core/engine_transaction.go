@@ -97,6 +97,7 @@ type Renewal struct {
 
 func (*Transact) Kind() Kind       { return KindTransact }
 func (*Transact) Scoped()          {}
+func (*Transact) Traits() Traits   { return Traits{Prechecks: true} }
 func (c *Transact) Sender() Caller { return c.Caller }
 
 // Conflicts reports whether the mount, or an entry or listing that the engine has read, has
@@ -144,6 +145,9 @@ func (c *Transact) storageChange(m *Machine) (before, after storage.Store) {
 func (c *Transact) Apply(m *Machine, x *ApplyContext) Result {
 	if c.Login != nil && c.Renew != nil {
 		return Refuse(Invalid, refusal.SeveralEffects)
+	}
+	if m.Meta.Prechecking && c.Login == nil {
+		return EndPrecheck()
 	}
 	mt, r, ok := x.ResolveMount(m, c.Mount, c.UUID)
 	if !ok {

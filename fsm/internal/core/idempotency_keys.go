@@ -51,7 +51,7 @@ func NewOnce(k idempotency.Key, request idempotency.Digest, memo []byte, c Comma
 func (*Once) Kind() Kind                 { return KindOnce }
 func (*Once) Scoped()                    {}
 func (*Once) GoingBack(*Machine) Outcome { return AsInner }
-func (*Once) Traits() Traits             { return Traits{Layer: callerLayer} }
+func (*Once) Traits() Traits             { return Traits{Layer: callerLayer, Prechecks: true} }
 func (c *Once) Wrapped() Command         { return c.command }
 
 // AfterDecode decodes the wrapped command.
@@ -129,7 +129,7 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 	}
 	r.Index, r.At, r.Caller = m.Meta.Index, m.Meta.At, cmp.Or(charged, r.Caller)
 	m.Meta.explain(&r)
-	if r.Stale || r.retryable() {
+	if r.Stale || r.retryable() || m.Meta.Prechecking {
 		return r
 	}
 	encoded, err := AppendResults(nil, []Result{r.stored()})

@@ -41,6 +41,7 @@ type Machine struct {
 	calendar     calendarArea
 
 	decodeBuffer decodeBuffer
+	refusals     refusalTimes
 	// Observer is called instead of ApplyCommand for each new command. A Rewind sets it to follow
 	// the replay of a log. It is nil in a replica.
 	Observer func(Command) Result
@@ -56,6 +57,8 @@ type Metadata struct {
 	Events  entryEvents // of the last entry; not part of the state
 	// PreviousAt is At before the last entry. It is not part of the state, so only Apply may read it.
 	PreviousAt token.Instant
+	// Prechecking is true during Machine.Precheck, in which a command must have no effect.
+	Prechecking bool
 }
 
 // Now implements Machine.Now.

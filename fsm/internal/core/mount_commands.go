@@ -19,6 +19,7 @@ type EnableMount struct {
 func (*EnableMount) Kind() Kind                 { return KindEnableMount }
 func (*EnableMount) Scoped()                    {}
 func (*EnableMount) GoingBack(*Machine) Outcome { return Undone }
+func (*EnableMount) Traits() Traits             { return Traits{Prechecks: true} }
 func (c *EnableMount) Sender() Caller           { return c.Caller }
 
 func (*EnableMount) Growth(*Machine) Growth { return OrdinaryGrowth }
@@ -63,7 +64,10 @@ func (m *Machine) admitNewMount(added *mount.Mount) Result {
 	if m.Namespaces.accounting.hasIDOf(added) {
 		return Refuse(Invalid, refusal.DuplicateMountID)
 	}
-	r, _ := m.Namespaces.admitMount()
+	r, ok := m.Namespaces.admitMount()
+	if ok && m.Meta.Prechecking {
+		return EndPrecheck()
+	}
 	return r
 }
 

@@ -40,6 +40,7 @@ func (*CreateNamespace) Qualify(namespace.ID) bool  { return true }
 func (*CreateNamespace) GoingBack(*Machine) Outcome { return Undone }
 func (*CreateNamespace) Needs() Requirement         { return needsNamespaces }
 func (*CreateNamespace) Growth(*Machine) Growth     { return OrdinaryGrowth }
+func (*CreateNamespace) Traits() Traits             { return Traits{Prechecks: true} }
 func (c *CreateNamespace) Sender() Caller           { return c.Caller }
 
 // Conflicts reports that a child with the name exists by now. The request must then be evaluated

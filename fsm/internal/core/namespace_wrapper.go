@@ -67,7 +67,7 @@ func (r *Registry) NewInNamespace(id namespace.ID, c Command) (o *InNamespace, e
 func (*InNamespace) Kind() Kind                 { return KindInNamespace }
 func (*InNamespace) Scoped()                    {}
 func (*InNamespace) GoingBack(*Machine) Outcome { return AsInner }
-func (*InNamespace) Traits() Traits             { return Traits{Layer: namespaceLayer} }
+func (*InNamespace) Traits() Traits             { return Traits{Layer: namespaceLayer, Prechecks: true} }
 func (*InNamespace) Needs() Requirement         { return needsNamespaces }
 func (c *InNamespace) Wrapped() Command         { return c.command }
 

@@ -124,6 +124,9 @@ func (b *TokenBudgets) Create(
 	if r, ok := b.checkRoom(creator); !ok {
 		return r
 	}
+	if b.meta.Prechecking {
+		return insert()
+	}
 	for _, l := range limits {
 		rec.Budget = b.Table.Open(rec.Accessor, rec.Budget, l, b.date(0))
 		b.Table.SetHome(rec.Budget, rec.Namespace().Number())

@@ -54,7 +54,7 @@ func (c *CreateToken) grantedPolicies() []string { return c.Token.Policies }
 // Traits marks the root token of an operator as OperatesCluster, so that a standby can generate a
 // root token of its site.
 func (c *CreateToken) Traits() Traits {
-	return Traits{NeedsStoredCaller: true, OperatesCluster: c.Elevated && c.Caller.IsZero()}
+	return Traits{NeedsStoredCaller: true, Prechecks: true, OperatesCluster: c.Elevated && c.Caller.IsZero()}
 }
 
 // Stale reports a change of the role or of the mount's TTLs, which shaped the token.
@@ -312,6 +312,9 @@ func (m *Machine) InsertToken(rec *token.Record, parent, holder forest.Ref) (for
 	}
 	if r, ok := m.Namespaces.admitToken(); !ok {
 		return 0, r
+	}
+	if m.Meta.Prechecking {
+		return 0, EndPrecheck()
 	}
 	m.Tokens.releaseDeadHash(rec.Hash, rec.Accessor)
 	if !m.Tokens.releaseKey(rec.Hash) {

@@ -108,10 +108,10 @@ func SizeOf(s storage.Store) int { return s.Bytes() + overhead*(s.Len()+1) }
 // remaining room, so that few tokens cannot exhaust it.
 func (t *Table) share(most int) int { return max(0, most-t.Size()) / 8 }
 
-// Put writes one entry, unless it would exceed a bound.
-func (t *Table) Put(h token.Hash, path string, e storage.Entry, b Bounds) error {
+// With returns the cubbyhole of h with the entry, unless that would exceed a bound. It changes nothing.
+func (t *Table) With(h token.Hash, path string, e storage.Entry, b Bounds) (storage.Store, error) {
 	if err := storage.CheckKey(path); err != nil {
-		return err
+		return storage.Store{}, err
 	}
 	before := t.held.Of(h)
 	after := before.Put(path, e)
@@ -121,33 +121,47 @@ func (t *Table) Put(h token.Hash, path string, e storage.Entry, b Bounds) error 
 	}
 	switch longer, larger := after.Len() > before.Len(), after.Bytes() > before.Bytes(); {
 	case after.Len() > b.Entries && longer:
-		return refusal.New(refusal.CubbyholeTooManyEntries, b.Entries)
+		return before, refusal.New(refusal.CubbyholeTooManyEntries, b.Entries)
 	case after.Bytes() > MaxBytes && larger:
-		return refusal.New(refusal.CubbyholeTooLarge, MaxBytes, after.Bytes())
+		return before, refusal.New(refusal.CubbyholeTooLarge, MaxBytes, after.Bytes())
 	case t.Full() && (larger || longer):
-		return refusal.New(refusal.CubbyholesFull, MaxTotalBytes>>20)
+		return before, refusal.New(refusal.CubbyholesFull, MaxTotalBytes>>20)
 	case b.Total > 0 && used > t.share(b.Total) && larger:
-		return refusal.New(refusal.CubbyholeOverShare, t.Size()>>20)
+		return before, refusal.New(refusal.CubbyholeOverShare, t.Size()>>20)
+	}
+	return after, nil
+}
+
+// withWrapped is With for a wrapped response. All responses that one token has created are bounded
+// together, like its cubbyhole. Otherwise a token that never unwraps its responses could use up the
+// room of all others.
+func (t *Table) withWrapped(h, creator token.Hash, e storage.Entry, most int) (storage.Store, error) {
+	if made := t.wrapped[creator]; !creator.IsZero() && most > 0 && made > 0 && made+len(e.Value) > t.share(most) {
+		return storage.Store{}, refusal.New(refusal.WrappedOverShare, made>>10)
+	}
+	return t.With(h, ResponseKey, e, Bounds{Entries: MaxEntries, Total: most})
+}
+
+// CheckWrapped returns the error that PutWrapped would return.
+func (t *Table) CheckWrapped(h, creator token.Hash, e storage.Entry, most int) error {
+	_, err := t.withWrapped(h, creator, e, most)
+	return err
+}
+
+// PutWrapped stores a wrapped response, unless it would exceed a bound.
+func (t *Table) PutWrapped(h, creator token.Hash, e storage.Entry, most int) error {
+	after, err := t.withWrapped(h, creator, e, most)
+	if err != nil {
+		return err
+	}
+	if !creator.IsZero() {
+		after = after.Put(creatorKey, storage.Entry{Value: creator[:], Version: e.Version})
 	}
 	t.Set(h, after)
 	return nil
 }
 
-// PutWrapped stores a wrapped response. All responses that one token has created are bounded
-// together, like its cubbyhole. Otherwise a token that never unwraps its responses could use up the
-// room of all others.
-func (t *Table) PutWrapped(h, creator token.Hash, e storage.Entry, most int) error {
-	if made := t.wrapped[creator]; !creator.IsZero() && most > 0 && made > 0 && made+len(e.Value) > t.share(most) {
-		return refusal.New(refusal.WrappedOverShare, made>>10)
-	}
-	err := t.Put(h, ResponseKey, e, Bounds{Entries: MaxEntries, Total: most})
-	if err == nil && !creator.IsZero() {
-		t.Set(h, t.held.Of(h).Put(creatorKey, storage.Entry{Value: creator[:], Version: e.Version}))
-	}
-	return err
-}
-
-// LacksRoom reports whether a refusal of Put or PutWrapped may end when other tokens make room.
+// LacksRoom reports whether a refusal of With or PutWrapped may end when other tokens make room.
 func LacksRoom(err error) bool {
 	r, ok := errors.AsType[*refusal.Refusal](err)
 	return ok && (r.Reason == refusal.CubbyholesFull || r.Reason == refusal.CubbyholeOverShare ||

@@ -56,10 +56,15 @@ func (b *Fixture) ApplyEntry(cs ...core.Command) []core.Result {
 	return rs
 }
 
-// Apply applies one command in an entry of its own.
+// Apply applies one command in an entry of its own. A precheck comes first, and must not contradict it.
 func (b *Fixture) Apply(c core.Command) core.Result {
 	b.Helper()
+	isSwept := b.At == b.M.Meta.At
+	early, _, refused := b.M.Precheck(c, b.At)
 	rs := b.ApplyEntry(c)
+	if refused && isSwept && early.Message != rs[0].Message {
+		b.Errorf("%T: got %q from the precheck, and %q from Apply", c, early.Message, rs[0].Message)
+	}
 	b.Check()
 	return rs[0]
 }

@@ -24,6 +24,7 @@ type EntityLogin struct {
 
 func (*EntityLogin) Kind() core.Kind       { return KindEntityLogin }
 func (*EntityLogin) Scoped()               {}
+func (*EntityLogin) Traits() core.Traits   { return core.Traits{Prechecks: true} }
 func (c *EntityLogin) Sender() core.Caller { return c.Transact.Caller }
 
 func (c *EntityLogin) Conflicts(m *core.Machine) bool { return c.Transact.Conflicts(m) }

@@ -33,6 +33,7 @@ type BeginPluginCall struct {
 
 func (*BeginPluginCall) Kind() core.Kind                      { return KindBeginPluginCall }
 func (*BeginPluginCall) Scoped()                              {}
+func (*BeginPluginCall) Traits() core.Traits                  { return core.Traits{Prechecks: true} }
 func (c *BeginPluginCall) Sender() core.Caller                { return c.Caller }
 func (*BeginPluginCall) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 
@@ -77,6 +78,9 @@ func (c *BeginPluginCall) Apply(m *core.Machine, x *core.ApplyContext) (r core.R
 		if r = leases.Reserve(m, x, c.Caller.Token, mt.UUID, in.ID, in.life()); r.Code != 0 {
 			return r
 		}
+	}
+	if m.Meta.Prechecking {
+		return core.EndPrecheck()
 	}
 	if o := OwnersOf(m).Of(mt.UUID); o.Node != "" {
 		in.Epoch = o.Epoch

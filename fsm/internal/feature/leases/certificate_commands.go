@@ -67,7 +67,7 @@ func (*ChangeCertificates) Scoped()               {}
 func (c *ChangeCertificates) Sender() core.Caller { return c.Step.Caller }
 
 func (c *ChangeCertificates) Traits() core.Traits {
-	return core.Traits{RelievesBudget: len(c.Added) == 0 && len(c.Revoked) > 0}
+	return core.Traits{RelievesBudget: len(c.Added) == 0 && len(c.Revoked) > 0, Prechecks: true}
 }
 
 func (*ChangeCertificates) Needs() core.Requirement {

@@ -31,6 +31,8 @@ const (
 	KindDeleteLeaseQuota   core.Kind = 331
 	KindChangeCertificates core.Kind = 380
 	KindTakeOver           core.Kind = 700
+
+	KindRecordQuotaRefusals core.Kind = 760
 )
 
 // Feature describes this package to the core.
@@ -39,6 +41,7 @@ var Feature = core.Feature{
 		new(BeginLease), new(CommitLease), new(AbandonLease), new(IssueLease), new(RenewLease),
 		new(RevokeLease), new(FinishRevocation), new(FailRevocation), new(RetryRevocation), new(EndLeases),
 		new(PutLeaseQuota), new(DeleteLeaseQuota), new(ChangeCertificates), new(AmendLease), new(TakeOver),
+		new(RecordQuotaRefusals),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Leases), new(Certificates), new(LeaseQuotas)} },
 	AddHooks: func(h *core.Hooks) {

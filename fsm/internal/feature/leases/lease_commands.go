@@ -21,7 +21,8 @@ func (*IssueLease) Kind() core.Kind                  { return KindIssueLease }
 func (*IssueLease) Scoped()                          {}
 func (c *IssueLease) Sender() core.Caller            { return c.Step.Caller }
 func (c *IssueLease) Conflicts(m *core.Machine) bool { return c.Step.Conflicts(m) }
-func (*IssueLease) Traits() core.Traits              { return core.Traits{NeedsStoredCaller: true} }
+
+func (*IssueLease) Traits() core.Traits { return core.Traits{NeedsStoredCaller: true, Prechecks: true} }
 
 func (*IssueLease) Growth(*core.Machine) core.Growth { return core.OrdinaryGrowth }
 
@@ -47,7 +48,10 @@ func (*BeginLease) Kind() core.Kind                  { return KindBeginLease }
 func (*BeginLease) Scoped()                          {}
 func (c *BeginLease) Sender() core.Caller            { return c.Step.Caller }
 func (c *BeginLease) Conflicts(m *core.Machine) bool { return c.Step.Conflicts(m) }
-func (*BeginLease) Traits() core.Traits              { return core.Traits{NeedsStoredCaller: true, Uncharged: true} }
+
+func (*BeginLease) Traits() core.Traits {
+	return core.Traits{NeedsStoredCaller: true, Uncharged: true, Prechecks: true}
+}
 
 func (*BeginLease) Growth(*core.Machine) core.Growth { return core.OrdinaryGrowth }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/quotacount"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -183,10 +182,6 @@ func (qs *LeaseQuotas) admit(s leasecount.Subject) (core.Result, bool) {
 	if e == nil {
 		return core.Result{}, true
 	}
-	qs.violations[e.Quota]++
-	qs.meta.Events.Add(core.Event{
-		Type:   EventQuotaExceeded,
-		Detail: &core.EventDetail{Quota: quota.LeaseCount + "/" + e.Quota, Count: uint64(e.Limit)},
-	})
+	qs.noteRefusals(e.Quota, uint64(e.Limit), 1)
 	return core.Result{Code: core.TooMany, Refusal: e.refusal()}, false
 }

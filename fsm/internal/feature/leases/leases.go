@@ -1,6 +1,7 @@
 package leases
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -174,8 +175,14 @@ func addRow(m *core.Machine, l lease.Lease) error {
 			return err
 		}
 	}
+	if m.Meta.Prechecking {
+		return errPrechecked
+	}
 	return table.Add(l)
 }
+
+// errPrechecked ends a precheck that has found room for a lease.
+var errPrechecked = errors.New("the lease has room")
 
 // resolveLease returns the lease that a command names, in any state; see core.ApplyContext.ResolveToken.
 func resolveLease(m *core.Machine, _ *core.ApplyContext, id string) (*lease.Lease, bool) {

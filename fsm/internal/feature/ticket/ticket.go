@@ -117,8 +117,10 @@ func (*IssueTicket) Scoped()                              {}
 func (*IssueTicket) Needs() core.Requirement              { return needsTickets }
 func (*IssueTicket) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (*IssueTicket) Growth(*core.Machine) core.Growth     { return core.OrdinaryGrowth }
-func (*IssueTicket) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }
-func (c *IssueTicket) Sender() core.Caller                { return c.Caller }
+func (*IssueTicket) Traits() core.Traits {
+	return core.Traits{NeedsStoredCaller: true, Prechecks: true}
+}
+func (c *IssueTicket) Sender() core.Caller { return c.Caller }
 
 // scope: the key and the ID are new.
 func (c *IssueTicket) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
@@ -161,6 +163,7 @@ type RedeemTicket struct {
 }
 
 func (*RedeemTicket) Kind() core.Kind                      { return KindRedeemTicket }
+func (*RedeemTicket) Traits() core.Traits                  { return core.Traits{Prechecks: true} }
 func (*RedeemTicket) Scoped()                              {}
 func (*RedeemTicket) Needs() core.Requirement              { return needsTickets }
 func (*RedeemTicket) GoingBack(*core.Machine) core.Outcome { return core.TokensHold }

@@ -97,7 +97,10 @@ func (*WriteCubbyhole) Kind() core.Kind                      { return KindWriteC
 func (*WriteCubbyhole) Scoped()                              {}
 func (*WriteCubbyhole) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *WriteCubbyhole) Sender() core.Caller                { return c.Caller }
-func (*WriteCubbyhole) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }
+
+func (*WriteCubbyhole) Traits() core.Traits {
+	return core.Traits{NeedsStoredCaller: true, Prechecks: true}
+}
 
 // Conflicts reports whether the proposer authorised the wrong capability, create or update.
 func (c *WriteCubbyhole) Conflicts(m *core.Machine) bool {
@@ -119,7 +122,11 @@ func (c *WriteCubbyhole) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	e := storage.Entry{Value: c.Value, Version: x.Index}
 	total := m.Meta.FairBound(MaxOwnCubbyholes)
 	bounds := core.Bound(&m.Meta, cubbyhole.EarlierBounds(total), cubbyhole.PresentBounds(total))
-	return cubbyholeResult(Of(m).table.Put(c.Caller.Token, c.Path, e, bounds))
+	after, err := Of(m).table.With(c.Caller.Token, c.Path, e, bounds)
+	if err == nil && !m.Meta.Prechecking {
+		Of(m).table.Set(c.Caller.Token, after)
+	}
+	return cubbyholeResult(err)
 }
 
 // cubbyholeResult returns the result of a write to a cubbyhole.

@@ -25,7 +25,9 @@ func fillCubbyholes(b *fsmtest.Fixture, most int) (tokens int) {
 			b.Fatal(err)
 		}
 		for len(value) > 1000 {
-			if wrapping.Of(b.M).Table().Put(h, "k", storage.Entry{Value: value, Version: b.M.Meta.Index}, cubbyhole.PresentBounds(most)) == nil {
+			table, e := wrapping.Of(b.M).Table(), storage.Entry{Value: value, Version: b.M.Meta.Index}
+			if after, err := table.With(h, "k", e, cubbyhole.PresentBounds(most)); err == nil {
+				table.Set(h, after)
 				break
 			}
 			value = value[:len(value)/2]

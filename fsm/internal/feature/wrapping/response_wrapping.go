@@ -55,7 +55,7 @@ type WrapHolder struct {
 
 func (*Wrap) Kind() core.Kind         { return KindWrap }
 func (*Wrap) Scoped()                 {}
-func (*Wrap) Traits() core.Traits     { return core.Traits{Layer: core.ResponseLayer} }
+func (*Wrap) Traits() core.Traits     { return core.Traits{Layer: core.ResponseLayer, Prechecks: true} }
 func (c *Wrap) Wrapped() core.Command { return c.command }
 
 // Around sets the inner command.
@@ -130,11 +130,15 @@ func (c *Wrap) createToken(m *core.Machine, x *core.ApplyContext) core.Result {
 		Login: holder.Login, Constraints: holder.Constraints,
 	}}
 	insert := func() core.Result { return create.Insert(m, &core.ApplyContext{Index: x.Index, At: x.At}) }
-	if r := m.Tokens.Budgets.Create(&create.Token, holder.Budget, nil, insert); r.Code != 0 {
+	r := m.Tokens.Budgets.Create(&create.Token, holder.Budget, nil, insert)
+	e, most := storage.Entry{Value: c.Content, Version: x.Index}, m.Meta.FairBound(MaxCubbyholes)
+	switch {
+	case r == core.EndPrecheck():
+		return cubbyholeResult(Of(m).table.CheckWrapped(c.Hash, c.Creator, e, most))
+	case r.Code != 0:
 		return r
 	}
-	e := storage.Entry{Value: c.Content, Version: x.Index}
-	r := cubbyholeResult(Of(m).table.PutWrapped(c.Hash, c.Creator, e, m.Meta.FairBound(MaxCubbyholes)))
+	r = cubbyholeResult(Of(m).table.PutWrapped(c.Hash, c.Creator, e, most))
 	if r.Code != 0 {
 		c.removeToken(m)
 	}
@@ -146,7 +150,7 @@ func (c *Wrap) createToken(m *core.Machine, x *core.ApplyContext) core.Result {
 //
 // scope: Apply has created this token.
 func (c *Wrap) removeToken(m *core.Machine) {
-	if ref := m.Tokens.Forest.Find(c.Hash); ref != 0 {
+	if ref := m.Tokens.Forest.Find(c.Hash); ref != 0 && !m.Meta.Prechecking {
 		m.Tokens.Forest.UndoInsert(ref)
 		m.Meta.Events.DropCreation(c.Accessor)
 	}
