@@ -359,18 +359,13 @@ func (n *Node) InitAtOnce(ctx context.Context, c fsm.Initialize) error {
 	if _, err := n.runner.Bootstrap(c.ClusterID); err != nil {
 		return err
 	}
-	return errors.Join(n.SkipTimeout(), n.Init(ctx, c))
+	n.SkipTimeout()
+	return n.Init(ctx, c)
 }
 
 // SkipTimeout makes a node without a leader campaign now. Raft checks the last contact with a
 // leader as soon as its timeout is lowered.
-func (n *Node) SkipTimeout() error {
-	r := n.raft.Get()
-	usual, longer := r.ReloadableConfig(), r.ReloadableConfig()
-	longer.HeartbeatTimeout++
-	longer.ElectionTimeout++
-	return errors.Join(r.ReloadConfig(longer), r.ReloadConfig(usual))
-}
+func (n *Node) SkipTimeout() { n.raft.TriggerHeartbeats() }
 
 // ElectionTimeout returns Raft's current election timeout.
 func (n *Node) ElectionTimeout() time.Duration {

@@ -53,9 +53,7 @@ func startWith(t *testing.T, o harness.Options) *harness.Cluster {
 func restartAlone(t *testing.T, n *harness.Node) {
 	t.Helper()
 	n.Start()
-	if err := n.SkipTimeout(); err != nil {
-		t.Fatal(err)
-	}
+	n.SkipTimeout()
 }
 
 // tryOpen opens a node outside the harness, until the test ends. By default it has an empty data

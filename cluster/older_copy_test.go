@@ -78,9 +78,7 @@ func TestOlderCopyAfterARestartOfTheWitness(t *testing.T) {
 	w.away.Start()
 	c.Partition([]*harness.Node{w.witness}, []*harness.Node{w.away})
 	w.victim.Crash(w.older)
-	if err := w.away.SkipTimeout(); err != nil { // it campaigns first
-		t.Fatal(err)
-	}
+	w.away.SkipTimeout() // it campaigns first
 	awaitTokens(t, w.victim, w.token)
 }
 

@@ -39,7 +39,7 @@ func TestElectionWithSlowVotes(t *testing.T) {
 	})
 }
 
-// TestElectionOverSlowLinks: each round trip takes longer than a leader's lease and a probe.
+// TestElectionOverSlowLinks: each round trip takes longer than a heartbeat timeout and a probe.
 func TestElectionOverSlowLinks(t *testing.T) {
 	t.Parallel()
 	var roundTrip atomic.Int64

@@ -12,14 +12,12 @@ import (
 const (
 	HeartbeatTimeout   = 400 * time.Millisecond
 	ElectionTimeout    = 400 * time.Millisecond
-	LeaderLeaseTimeout = 400 * time.Millisecond
+	LeaderLeaseTimeout = 400 * time.Millisecond // only satisfies the library's validation; see setLease
 	CommitTimeout      = 200 * time.Millisecond // can be long: rafttransport sends commit indexes
 )
 
-// IdleHeartbeatInterval is the time between two heartbeats of an idle leader. A heartbeat may be
-// 200 ms late before the leader's lease ends. The lease is a multiple of the interval, so Raft's check
-// of the lease shares the wake-up of a heartbeat.
-const IdleHeartbeatInterval = LeaderLeaseTimeout / 2
+// IdleHeartbeatInterval is the time between two heartbeats of an idle leader.
+const IdleHeartbeatInterval = HeartbeatTimeout / 2
 
 // Scale applies the performance multiplier to a timeout.
 func (h *Handle) Scale(d time.Duration) time.Duration {
@@ -108,7 +106,10 @@ func (h *Handle) reloadTimeouts(extra time.Duration) {
 	grownHeartbeat := min(h.timeouts.grown, h.Scale(SlowHeartbeatTimeout))
 	c.HeartbeatTimeout = max(h.Scale(HeartbeatTimeout), grownHeartbeat) + extra
 	c.ElectionTimeout = max(h.Scale(ElectionTimeout), h.timeouts.grown) + extra
+	// The library validates the lease too. It checks an endless lease so rarely that the gap does not matter.
+	setLease(r, h.Scale(LeaderLeaseTimeout))
 	r.ReloadConfig(c) // cannot fail: Raft has accepted the shorter timeouts at its start
+	setLease(r, endlessLease)
 }
 
 // Campaigning reports whether this node is a candidate.

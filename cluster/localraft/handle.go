@@ -51,6 +51,7 @@ func New(cfg Config) *Handle {
 
 // Set publishes the started Raft instance and its store. It is called once.
 func (h *Handle) Set(r *raft.Raft, store *raftlog.Store) {
+	setLease(r, endlessLease)
 	h.store = store
 	h.raft.Store(r)
 }

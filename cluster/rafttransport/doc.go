@@ -7,7 +7,9 @@
 //     (slow_follower.go);
 //   - spaces the many appends that are on their way to a distant follower (distant_follower.go);
 //   - records which committed entries the other members have stored (acknowledgements.go);
-//   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
+//   - decides when a leader or a follower counts as lost, so that load ends no term (patience.go);
+//   - keeps up the pace of heartbeats on slow links and disks (slow_heartbeats.go);
+//   - withholds pre-votes that would depose a slow leader or split the vote (pre_votes.go);
 //   - adapts elections to slow disks and links (election.go);
 //   - repeats a request that has met a closed connection (stale_connections.go);
 //   - lets a request take any time while it makes progress (silence.go);

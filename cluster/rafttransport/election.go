@@ -3,7 +3,6 @@ package rafttransport
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -54,10 +53,18 @@ func (t Transport) RequestPreVote(
 	if t.election == nil {
 		return repeatIfStale(send)
 	}
-	sent := t.election.onPreVoteSent(args)
+	for t.preVotes.awaitsLeader(args) { // a refusal would cost a whole election timeout
+		if !t.election.raft.Campaigning() {
+			resp.Term = args.Term
+			return nil
+		}
+		time.Sleep(patienceTick / 5)
+	}
+	sent := time.Now()
 	err := repeatIfStale(send)
 	if err == nil && resp.Granted {
-		resp.Granted = t.election.acceptPreVote(sent)
+		t.election.onPreVoteGranted(time.Since(sent))
+		resp.Granted = t.preVotes.supports(args, sent)
 	}
 	return err
 }
@@ -77,34 +84,12 @@ func (t Transport) checkCandidacy(end raftlog.Position) error {
 
 // election adapts this node's campaigns to slow voters. A vote that comes late lengthens the
 // timeouts. Silence and refusals do not, so a node that was cut off campaigns at the usual pace.
-//
-// Random timeouts keep candidates apart only if messages are much faster than the timeouts. So when
-// the pre-votes of two candidates cross, the one with the older log or the greater ID gives way.
 type election struct {
 	raft raftlog.Candidate
 	// maxPreVoteTimeout limits the effect of a late pre-vote, whose voter may have been paused.
 	maxPreVoteTimeout time.Duration
 	// connectTime is Config.ConnectTime.
 	connectTime func(raft.ServerAddress) time.Duration
-
-	mu  sync.Mutex
-	own raft.RequestPreVoteRequest // this node's latest request for a pre-vote
-	// firstRival and lastRival are the first and the last time at which a better candidate asked
-	// for a pre-vote in own.Term.
-	firstRival, lastRival time.Time
-}
-
-// rivalPatience limits for how long a candidate gives way, because its rival may lack a majority.
-const rivalPatience = 10 * time.Second
-
-func (e *election) onPreVoteSent(q *raft.RequestPreVoteRequest) time.Time {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if q.Term != e.own.Term {
-		e.firstRival = time.Time{}
-	}
-	e.own = *q
-	return time.Now()
 }
 
 // onVoteSent lengthens the election timeout during a transfer of leadership, so that the successor
@@ -116,64 +101,28 @@ func (e *election) onVoteSent(q *raft.RequestVoteRequest, to raft.ServerAddress)
 	}
 }
 
-// onRival is called when another node asks for a pre-vote.
-func (e *election) onRival(q *raft.RequestPreVoteRequest) {
-	if e == nil {
-		return
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if !outranks(q, &e.own) {
-		return
-	}
-	e.lastRival = time.Now()
-	if e.firstRival.IsZero() {
-		e.firstRival = e.lastRival
-	}
-}
-
-// outranks reports whether a is the better of two candidates for one term: it has the newer log, or the same
-// log and the smaller ID.
-func outranks(a, b *raft.RequestPreVoteRequest) bool {
-	endA := raftlog.Position{Term: a.LastLogTerm, Index: a.LastLogIndex}
-	endB := raftlog.Position{Term: b.LastLogTerm, Index: b.LastLogIndex}
-	winsTie := endA == endB && string(a.ID) < string(b.ID)
-	return a.Term == b.Term && (endB.Behind(endA) || winsTie)
-}
-
-// acceptPreVote reports whether Raft may count a pre-vote that was requested at sent.
-func (e *election) acceptPreVote(sent time.Time) bool {
-	took := min(time.Since(sent), e.maxPreVoteTimeout/2)
+// onPreVoteGranted adapts the timeouts to a voter that took the given time to answer.
+func (e *election) onPreVoteGranted(took time.Duration) {
+	took = min(took, e.maxPreVoteTimeout/2)
 	e.raft.GrowTimeouts(2 * took)
 	// A late voter may have been storing a vote for itself. The pause lets that voter's own request
 	// arrive before its pre-vote is counted.
 	time.Sleep(took / 8)
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.lastRival.Before(sent) || time.Since(e.firstRival) > rivalPatience
 }
 
-// splitVoteWindow is the time within which two answers let their candidates begin a term together.
-const splitVoteWindow = 20 * time.Millisecond
-
-// requestPreVote passes a request for a pre-vote to Raft, and refuses a candidate that directly follows a better one.
-// A busy voter answers all waiting requests at once, however far apart they were sent. The candidates would split
-// the vote, which with a slow disk costs many seconds. In the other order, the worse candidate has seen the request
-// of the better one unless their link is cut, and gives way by itself.
+// requestPreVote passes a request for a pre-vote to Raft.
 func (r *raftReceiver) requestPreVote(ctx context.Context, rpc raft.RPC, q *raft.RequestPreVoteRequest) {
 	r.forgetStaleLeader(ctx)
 	if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
 		q.LastLogTerm, q.LastLogIndex = 0, 0
 	}
-	r.election.onRival(q)
-	if time.Since(r.lastCandidateAt) < splitVoteWindow && outranks(&r.lastCandidate, q) {
+	request := *q
+	r.preVotes.onRequest(request)
+	if !r.preVotes.supports(q, time.Now().Add(-answerTime)) {
 		q.LastLogTerm, q.LastLogIndex = 0, 0
-		r.forwardToRaft(ctx, rpc)
-		return
 	}
-	r.lastCandidate = *q
 	r.forwardToRaft(ctx, rpc)
-	r.lastCandidateAt = time.Now()
+	r.preVotes.onRequest(request) // Raft may have been busy for long
 }
 
 // candidacy is a node's campaign in one term.
@@ -225,14 +174,20 @@ func (r *raftReceiver) requestVote(ctx context.Context, rpc raft.RPC, term uint6
 // forgetStaleLeader makes this node forget its leader if it is a candidate, so that it can grant
 // votes again. The library records the sender of a snapshot as the leader even if this node stays a
 // candidate, and only a follower forgets a silent leader. If that leader dies, the node would
-// refuse every vote for ever. An append without a sender clears the leader.
+// refuse every vote for ever.
 func (r *raftReceiver) forgetStaleLeader(ctx context.Context) {
 	if r.hasStaleLeader != nil && r.hasStaleLeader() {
-		r.forwardToRaft(ctx, raft.RPC{
-			Command:  &raft.AppendEntriesRequest{RPCHeader: rpcHeader(), Term: r.currentTerm()},
-			RespChan: make(chan raft.RPCResponse, 1),
-		})
+		r.followNobody(ctx, r.currentTerm())
 	}
+}
+
+// followNobody makes Raft a follower without a leader, by an append without a sender. It has no effect
+// if term has passed.
+func (r *raftReceiver) followNobody(ctx context.Context, term uint64) {
+	r.forwardToRaft(ctx, raft.RPC{
+		Command:  &raft.AppendEntriesRequest{RPCHeader: rpcHeader(), Term: term},
+		RespChan: make(chan raft.RPCResponse, 1),
+	})
 }
 
 func isCandidateWithLeader(r *raft.Raft) bool {

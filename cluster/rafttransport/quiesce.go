@@ -16,9 +16,8 @@ import (
 // and marks it so that the follower waits that much longer for the next one. Any request ends this
 // state. The price is that the loss of a quiesced leader is noticed up to one interval later.
 //
-// The leader's transport answers the library's other heartbeats itself. These answers only extend
-// the leader's lease, on which no read and no commit depends. raft.VerifyLeader would count them
-// and must not be used. An isolated leader still steps down before its followers elect another one.
+// The leader's transport answers the library's other heartbeats itself. No read and no commit depends
+// on these answers. raft.VerifyLeader would count them and must not be used.
 const (
 	quiesceAfter     = 5 * time.Second
 	quiescedInterval = time.Second

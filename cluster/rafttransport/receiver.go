@@ -48,6 +48,7 @@ type raftReceiver struct {
 	transport   *raft.NetworkTransport
 	toRaft      chan raft.RPC
 	campaigns   chan uint64 // see Transport.Campaign
+	stepDowns   chan uint64 // the terms in which this leader has lost its majority
 	replica     Replica
 	dataDir     string
 	firstIndex  func() (uint64, error) // of the log
@@ -63,13 +64,9 @@ type raftReceiver struct {
 	// compared is Config.Compared.
 	compared <-chan struct{}
 	quiesced quiescedTimer
-	election *election
+	preVotes *preVotes
 	// firstCandidacy is the request for a vote that began the current term, if there was one.
 	firstCandidacy candidacy
-	// lastCandidate is the last request for a pre-vote that followed no better one. Raft took it at
-	// lastCandidateAt.
-	lastCandidate   raft.RequestPreVoteRequest
-	lastCandidateAt time.Time
 	// hasStaleLeader reports whether Raft is a candidate that knows a leader. It may be nil.
 	hasStaleLeader func() bool
 
@@ -121,6 +118,8 @@ func (r *raftReceiver) forwardRequests(ctx context.Context) {
 					Command: &raft.TimeoutNowRequest{RPCHeader: rpcHeader()}, RespChan: make(chan raft.RPCResponse, 1),
 				})
 			}
+		case term := <-r.stepDowns:
+			r.followNobody(ctx, term)
 		case <-ctx.Done():
 			return
 		}
@@ -219,7 +218,7 @@ func (r *raftReceiver) forwardToRaft(ctx context.Context, rpc raft.RPC) {
 //
 // A snapshot can block Raft's main loop for seconds, so heartbeats are answered here meanwhile.
 // After an operator's restore all followers install at the same time, and the leader would
-// otherwise lose its lease before the restore is committed.
+// otherwise step down before the restore is committed.
 //
 // An installation takes six syncs. On a slow disk the leader gives up before its end and sends the
 // snapshot again. That second copy is acknowledged without an installation, or leader and follower
@@ -292,6 +291,7 @@ func (r *raftReceiver) answerHeartbeat(rpc raft.RPC) {
 		return
 	}
 	r.answered.Add(1)
+	r.preVotes.onHeartbeat(q)
 	answer := r.heartbeatAnswer(q.Term)
 	answer.LastLog = r.lastIndex()
 	rpc.Respond(answer, nil)

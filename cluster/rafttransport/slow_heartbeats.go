@@ -2,70 +2,80 @@ package rafttransport
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
-// A leader steps down if no majority answers within its lease, which cannot change while Raft runs.
-// The library waits for each heartbeat before it sends the next, so a long round trip, a lack of
-// processor time or a follower's slow disk would end every term. The transport therefore answers late
-// heartbeats itself: on the follower for a slow disk, and otherwise on the leader. As in quiesce.go, these
-// answers only extend the lease, on which no read and no commit depends.
+// The library waits for the answer to each heartbeat before it sends the next. A long round trip or a
+// follower's slow disk would thus make the followers miss their leader. The transport therefore answers
+// late heartbeats itself: on the follower for a slow disk, and otherwise on the leader. No read and no
+// commit depends on these answers.
 
-const (
-	// maxHeartbeatsInFlight limits the connections that the heartbeats to one follower occupy.
-	maxHeartbeatsInFlight = 16
-	// A follower counts as reachable for patienceFactor times its recent delay, and at most for
-	// maxPatience. A request on a new connection takes four round trips.
-	patienceFactor = 6
-	maxPatience    = 5 * time.Second
-	// Overload delays answers at random, and between them the link looks fast. For lateMemory after a late
-	// answer, a follower therefore counts as reachable for at least latePatience.
-	lateMemory   = time.Minute
-	latePatience = 3 * time.Second
-)
+// maxHeartbeatsInFlight limits the connections that the heartbeats to one follower occupy.
+const maxHeartbeatsInFlight = 16
 
-// heartbeatSender sends the leader's heartbeats, and answers late ones itself. On a slow link the
+// slowRoundTrip is the delay from which the heartbeats on a link overlap.
+const slowRoundTrip = localraft.HeartbeatTimeout / 3
+
+// answerDue is the time from which a heartbeat's answer is overdue. It lets an isolated leader refuse
+// requests within two seconds.
+const answerDue = localraft.HeartbeatTimeout / 4
+
+// heartbeatSender sends the leader's heartbeats, and notices lost followers. On a slow link the
 // heartbeats overlap, so they reach the follower at the usual pace.
 type heartbeatSender struct {
-	wait  time.Duration // a link with a longer delay is slow
-	links sync.Map      // from raft.ServerID to *link
+	scale  func(time.Duration) time.Duration // applies the performance multiplier
+	onLost func(term uint64)                 // is called repeatedly while a follower counts as lost
+	links  sync.Map                          // from raft.ServerID to *link
 }
 
 // link is the state of the heartbeats to one follower.
 type link struct {
-	slow time.Duration // heartbeatSender.wait
+	slow     time.Duration // slowRoundTrip, scaled
+	patience patience
+	term     atomic.Uint64 // of the last heartbeat
 
 	mu       sync.Mutex
 	delay    time.Duration // the longest recent round trip; each answer shortens it by a quarter
 	waiting  time.Time     // when the first heartbeat since the last answer was due, or zero
-	lateAt   time.Time     // the last answer that took longer than slow
 	sentAt   time.Time     // the last heartbeat
 	inFlight int
 }
 
 func (s *heartbeatSender) link(id raft.ServerID) *link {
-	l, ok := s.links.Load(id)
+	found, ok := s.links.Load(id)
 	if !ok {
-		l, _ = s.links.LoadOrStore(id, &link{slow: s.wait})
+		l := &link{slow: s.scale(slowRoundTrip), patience: patience{scale: s.scale, limit: maxLeaderPatience}}
+		l.patience.onExhausted = func() { s.onLost(l.term.Load()) }
+		found, _ = s.links.LoadOrStore(id, l)
 	}
-	return l.(*link)
+	return found.(*link)
+}
+
+// isLost reports whether a follower has exhausted the patience of the leader of term.
+func (s *heartbeatSender) isLost(id raft.ServerID, term uint64) bool {
+	l := s.link(id)
+	return l.term.Load() == term && l.patience.isExhausted()
 }
 
 // appendCall sends one request to a follower.
 type appendCall func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
 
-// send sends a heartbeat. If the answer is late, but the follower's recent delays explain that (see
-// onSend), send reports success without waiting for it.
+// send sends a heartbeat. On a slow link, it reports success without waiting for the answer.
 func (s *heartbeatSender) send(
 	id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, call appendCall,
 ) error {
 	l := s.link(id)
-	patient, due := l.onSend()
-	if !patient {
+	overlaps, due := l.onSend(args.Term)
+	if l.patience.isExhausted() { // the voters may have changed
+		s.onLost(args.Term)
+	}
+	if !overlaps {
 		return l.measure(call, args, resp)
 	}
 	// The call can outlive this function, and Raft reuses args and resp.
@@ -79,35 +89,31 @@ func (s *heartbeatSender) send(
 	case err := <-done:
 		*resp = *answer
 		return err
-	case <-time.After(s.wait / 4): // leaves most of the lease to a leader that waits for a processor
+	case <-time.After(l.slow / 4):
 		*resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: args.Term, Success: true}
 		return nil
 	}
 }
 
-// onSend reports whether the follower counts as reachable without an answer, and whether a heartbeat is due.
-// Heartbeats overlap only on a slow link, because each may need a new connection.
-func (l *link) onSend() (patient, due bool) {
+// onSend reports whether heartbeats overlap, and whether one is due. They overlap only on a slow link,
+// because each may need a new connection.
+func (l *link) onSend(term uint64) (overlaps, due bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	if l.waiting.IsZero() {
+	if l.waiting.IsZero() || term > l.term.Load() {
 		l.waiting = now
+		l.patience.await(l.patience.scale(answerDue))
+		l.term.Store(max(term, l.term.Load()))
 	}
-	silence := now.Sub(l.waiting)
-	isSlow := l.delay > l.slow
-	wasLate := now.Sub(l.lateAt) < lateMemory
-	excusedAsSlow := isSlow && silence < min(patienceFactor*l.delay, maxPatience)
-	excusedAsLate := wasLate && silence < latePatience
-	patient = excusedAsSlow || excusedAsLate
-
-	mayOverlap := isSlow && l.inFlight < maxHeartbeatsInFlight && now.Sub(l.sentAt) >= l.slow
-	due = !patient || l.inFlight == 0 || mayOverlap
+	overlaps = l.delay > l.slow && !l.patience.isExhausted()
+	hasRoom := l.inFlight < maxHeartbeatsInFlight && now.Sub(l.sentAt) >= l.slow
+	due = !overlaps || l.inFlight == 0 || hasRoom
 	if due {
 		l.inFlight++
 		l.sentAt = now
 	}
-	return patient, due
+	return overlaps, due
 }
 
 func (l *link) measure(call appendCall, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
@@ -126,9 +132,8 @@ func (l *link) onAnswer(took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.delay, l.waiting = max(took, l.delay-l.delay/4), time.Time{}
-	if took > l.slow {
-		l.lateAt = time.Now()
-	}
+	l.patience.stop()
+	l.patience.noteDelay(took)
 }
 
 // HeartbeatDelay returns the longest recent time that a follower took to answer, or the time for
@@ -148,7 +153,11 @@ func (t Transport) HeartbeatDelay(id raft.ServerID) time.Duration {
 // receiveHeartbeat answers in its place, because a change of the leader would not help. Raft counts
 // the end of an append as a contact with the leader, so the missed heartbeat starts no election.
 func (r *raftReceiver) receiveHeartbeat(rpc raft.RPC, closed <-chan struct{}) {
-	term := rpc.Command.(*raft.AppendEntriesRequest).Term
+	q := rpc.Command.(*raft.AppendEntriesRequest)
+	term := q.Term
+	if term >= r.currentTerm() {
+		r.preVotes.onHeartbeat(q)
+	}
 	queue, answered := r.heartbeats, make(chan raft.RPCResponse, 1)
 	check := time.NewTicker(r.diskWait)
 	defer check.Stop()

@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"context"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -12,65 +13,57 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
-func TestLeaseOnASlowLink(t *testing.T) {
-	const slow = 600 * time.Millisecond
-	for name, c := range map[string]struct{ before, now, want time.Duration }{
-		"a slow follower":              {slow, slow, time.Minute},
-		"a slow follower falls silent": {slow, raftTimeout, patienceFactor * slow},
-		"a fast follower falls silent": {time.Millisecond, raftTimeout, 0},
+func TestLeaderLosesOnlyASilentFollower(t *testing.T) {
+	const (
+		fast, slow = time.Millisecond, 600 * time.Millisecond
+		never      = time.Minute
+	)
+	for name, c := range map[string]struct {
+		before time.Duration // one round trip
+		calm   time.Duration // for which fast ones follow
+		now    time.Duration // the round trips from then on
+		want   time.Duration // until the follower is lost
+	}{
+		"a slow link":                  {slow, 0, slow, never},
+		"overload":                     {400 * time.Millisecond, time.Second, 2 * time.Second, never},
+		"a slow follower falls silent": {time.Second, 0, raftTimeout, answerDue + maxLeaderPatience},
+		"a fast follower falls silent": {fast, 0, raftTimeout, answerDue + minPatience},
+		"silence long after overload":  {2 * time.Second, 2 * time.Minute, raftTimeout, answerDue + minPatience},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &heartbeatSender{wait: localraft.IdleHeartbeatInterval}
+			ctx, onLost := context.WithCancel(t.Context())
+			s := &heartbeatSender{scale: unscaled, onLost: func(uint64) { onLost() }}
+			send := func(takes time.Duration) {
+				s.send("f", &raft.AppendEntriesRequest{Term: 3}, new(raft.AppendEntriesResponse),
+					func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error {
+						if <-time.After(takes); takes == raftTimeout {
+							return os.ErrDeadlineExceeded
+						}
+						return nil
+					})
+			}
 			s.link("f").onAnswer(c.before)
-			call := func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error {
-				if time.Sleep(c.now); c.now == raftTimeout {
-					return os.ErrDeadlineExceeded
+			for start := time.Now(); time.Since(start) < c.calm; <-time.After(localraft.IdleHeartbeatInterval) {
+				send(fast)
+			}
+			ctx, cancel := context.WithTimeout(ctx, never)
+			defer cancel()
+			start := time.Now()
+			go func() {
+				for ctx.Err() == nil {
+					send(c.now)
 				}
-				return nil
+			}()
+			<-ctx.Done()
+			if got := time.Since(start); got != c.want {
+				t.Errorf("%s: the follower was kept for %v, want %v", name, got, c.want)
 			}
-			var renewed time.Duration
-			for start := time.Now(); renewed < time.Minute; renewed = time.Since(start) {
-				err := s.send("f", new(raft.AppendEntriesRequest), new(raft.AppendEntriesResponse), call)
-				if err != nil || time.Since(start) > renewed+localraft.LeaderLeaseTimeout {
-					break
-				}
+			if s.isLost("f", 4) {
+				t.Errorf("%s: the follower is lost before the first heartbeat of the next term", name)
 			}
-			if renewed != c.want {
-				t.Errorf("%s: the lease was renewed for %v, want %v", name, renewed, c.want)
-			}
-			time.Sleep(raftTimeout)
+			<-time.After(2 * raftTimeout)
 		})
 	}
-}
-
-// TestLeaseUnderOverload: most answers are fast, and some take several leases.
-func TestLeaseUnderOverload(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &heartbeatSender{wait: localraft.LeaderLeaseTimeout / 3}
-		send := func(takes time.Duration) time.Duration {
-			start := time.Now()
-			s.send("f", new(raft.AppendEntriesRequest), new(raft.AppendEntriesResponse),
-				func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error { <-time.After(takes); return nil })
-			return time.Since(start)
-		}
-		send(2 * s.wait)
-		for range 5 {
-			for range 100 {
-				send(time.Millisecond)
-			}
-			if got := send(2 * time.Second); got > s.wait {
-				t.Fatalf("the lease was renewed after %v, want at most %v", got, s.wait)
-			}
-			<-time.After(2 * time.Second)
-		}
-		<-time.After(lateMemory)
-		for range 100 {
-			send(time.Millisecond)
-		}
-		if got := send(raftTimeout); got != raftTimeout {
-			t.Errorf("long after the overload, a silent follower renewed the lease after %v", got)
-		}
-	})
 }
 
 // fakeDisk has a write in progress, and reports the terms that it holds and releases.

@@ -67,6 +67,7 @@ type Transport struct {
 	acks           *Acknowledgements
 	heartbeats     *heartbeatSender // nil waits for every heartbeat
 	election       *election        // nil if heartbeats is
+	preVotes       *preVotes        // nil if heartbeats is
 	catchUp        *catchUp         // nil leaves appends as they are
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
@@ -87,10 +88,8 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
 		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,
-		disk: cfg.Disk, heartbeats: make(chan raft.RPC), diskWait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 4),
-		election: &election{
-			raft: cfg.Raft, maxPreVoteTimeout: cfg.Raft.Scale(localraft.SlowHeartbeatTimeout), connectTime: cfg.ConnectTime,
-		},
+		disk: cfg.Disk, heartbeats: make(chan raft.RPC), diskWait: cfg.Raft.Scale(localraft.HeartbeatTimeout / 4),
+		preVotes: newPreVotes(cfg.Raft.Scale), stepDowns: make(chan uint64, 1),
 		hasStaleLeader: func() bool { return isCandidateWithLeader(cfg.Raft.Get()) },
 		quiesced: quiescedTimer{
 			timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections,
@@ -101,13 +100,42 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 	replicating := func(id raft.ServerID, term uint64) bool {
 		return cfg.Raft.LeadsInTerm(term) && cfg.Raft.HasServer(string(id))
 	}
+	heartbeats := &heartbeatSender{scale: cfg.Raft.Scale}
+	heartbeats.onLost = func(term uint64) { stepDownWithoutMajority(cfg, heartbeats, term, in.stepDowns) }
 	return Transport{
 		NetworkTransport: t, candidacyError: cfg.CandidacyError, sender: newParallelSender(cfg.Raft.CommitIndex),
 		receiver: in, pacer: pacer, quiescer: newQuiescer(cfg.Raft.MayQuiesce),
 		reconnect: newReconnectWaiter(replicating), acks: cfg.Acknowledgements, snapshot: cfg.Raft.TakeSnapshot,
-		heartbeats: &heartbeatSender{wait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 3)}, election: in.election,
+		heartbeats: heartbeats, preVotes: in.preVotes,
+		election: &election{
+			raft: cfg.Raft, maxPreVoteTimeout: cfg.Raft.Scale(localraft.SlowHeartbeatTimeout), connectTime: cfg.ConnectTime,
+		},
 		catchUp:  &catchUp{getLog: cfg.GetLog, lastIndex: cfg.Raft.LastIndex, replicating: replicating},
 		targetOf: cfg.Target, distance: cfg.Distance,
+	}
+}
+
+// stepDownWithoutMajority asks the leader of term to step down if it has lost too many voters. That takes
+// the place of the library's lease.
+func stepDownWithoutMajority(cfg Config, heartbeats *heartbeatSender, term uint64, stepDowns chan<- uint64) {
+	r := cfg.Raft.Get()
+	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term {
+		return
+	}
+	others, need := cfg.Raft.OtherVoters()
+	answering := 0
+	for _, s := range others {
+		if !heartbeats.isLost(s.ID, term) {
+			answering++
+		}
+	}
+	if answering >= need {
+		return
+	}
+	select {
+	case stepDowns <- term:
+		cfg.Logger.Warn("failed to contact a quorum of voters: stepping down", "answering", answering, "needed", need)
+	default: // the next heartbeat to a lost follower tries again
 	}
 }
 
