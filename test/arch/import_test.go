@@ -130,6 +130,8 @@ var libraries = map[string][]string{
 	"github.com/klauspost/compress": {"snapshot", "cmd/grove/auditlog", "cmd/grove/internal/pluginimage"},
 	// Metrics and their text format.
 	"github.com/prometheus": {"httpapi/metric"},
+	// The processor times of a chaos run.
+	"github.com/prometheus/procfs": {"test/chaos"},
 	// Spans, and their export in OTLP.
 	"go.opentelemetry.io": {"cmd/grove/internal/tracing"},
 	// The logger of that SDK.

@@ -60,6 +60,7 @@ func figures(out io.Writer, h *history.History) {
 	fmt.Fprintf(out, "outcomes    %s\n", counts(outcomes))
 	fmt.Fprintf(out, "failures    %s\n", counts(failures))
 	fmt.Fprintf(out, "faults      %d of %d kinds: %s\n", len(h.Events), len(faults), counts(faults))
+	processorFigures(out, h.Usage)
 	if h.Header.Layout.HasZones() {
 		voters := map[string]int{}
 		for _, e := range h.Events {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/check"
@@ -105,10 +106,10 @@ func disturb(
 	defer l.Close()
 	loading, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
-	loaded := make(chan struct{})
-	go func() { l.Run(loading); close(loaded) }()
-	shown := make(chan struct{})
-	go func() { progress(loading, l, clock, out, o.quiet); close(shown) }()
+	var running sync.WaitGroup
+	running.Go(func() { l.Run(loading) })
+	running.Go(func() { progress(loading, l, clock, out, o.quiet) })
+	running.Go(func() { recordUsage(loading, t, clock, w) })
 	breaking, stopBreaking := context.WithTimeout(ctx, o.duration)
 	defer stopBreaking()
 	log := target.NewLog(clock, w)
@@ -121,8 +122,7 @@ func disturb(
 	log.Close()
 	wait(ctx, settle)
 	stopLoad()
-	<-loaded
-	<-shown
+	running.Wait()
 	if failure != nil {
 		return nil, failure
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"time"
 
@@ -159,6 +160,17 @@ func (c *Cluster) Host() string { return c.subnet + ".1" }
 
 // Plugin implements target.Target.
 func (c *Cluster) Plugin() target.Plugin { return c.plugin }
+
+// ProcessIDs implements target.Target.
+func (c *Cluster) ProcessIDs(ctx context.Context) (ids []int) {
+	for _, n := range c.nodes {
+		text, _ := n.pid(ctx) // a node that is being replaced has no container
+		if id, err := strconv.Atoi(text); err == nil && id > 0 {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
 
 // UnsealKey returns the only unseal key of the cluster.
 func (c *Cluster) UnsealKey() string { return c.unsealKey }

@@ -99,5 +99,6 @@ type History struct {
 	Events     []Event
 	Probes     []Probe
 	IdlePhases []IdlePhase
+	Usage      []Usage
 	Audit      *Audit // nil if the run ended before the audit
 }

@@ -19,6 +19,7 @@ type line struct {
 	Event     *Event     `json:"fault,omitempty"`
 	Probe     *Probe     `json:"probe,omitempty"`
 	IdlePhase *IdlePhase `json:"idle,omitempty"`
+	Usage     *Usage     `json:"usage,omitempty"`
 	Audit     *Audit     `json:"audit,omitempty"`
 }
 
@@ -88,6 +89,14 @@ func (w *Writer) IdlePhase(p IdlePhase) {
 	w.write(line{IdlePhase: &p})
 }
 
+// Usage records a sample of the processor times.
+func (w *Writer) Usage(u Usage) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.all.Usage = append(w.all.Usage, u)
+	w.write(line{Usage: &u})
+}
+
 // Close records the audit unless it is nil, closes the file and returns the history. No entry may
 // be added afterwards.
 func (w *Writer) Close(a *Audit) (*History, error) {
@@ -138,6 +147,8 @@ func (h *History) take(l line) {
 		h.Probes = append(h.Probes, *l.Probe)
 	case l.IdlePhase != nil:
 		h.IdlePhases = append(h.IdlePhases, *l.IdlePhase)
+	case l.Usage != nil:
+		h.Usage = append(h.Usage, *l.Usage)
 	case l.Audit != nil:
 		h.Audit = l.Audit
 	}

@@ -65,6 +65,14 @@ func (*Cluster) AuditTrail() *target.AuditTrail { return nil }
 // Plugin implements target.Target.
 func (c *Cluster) Plugin() target.Plugin { return c.plugin }
 
+// ProcessIDs implements target.Target.
+func (c *Cluster) ProcessIDs(context.Context) (ids []int) {
+	for _, n := range c.cluster.Nodes {
+		ids = append(ids, n.PID())
+	}
+	return ids
+}
+
 // Start implements target.Target.
 func (c *Cluster) Start(ctx context.Context) (string, error) {
 	err := c.cluster.Start(ctx)
