@@ -36,8 +36,9 @@ func (n *Node) Barrier(ctx context.Context) error {
 	requested := time.Now()
 	wait := phase.Begin(ctx, phase.ReadIndex)
 	index, err := n.reads.Get(ctx)
-	if time.Since(requested) >= phase.SubjectTime { // the status is too costly for every read
-		wait = wait.For(n.Status().Leader.ID)
+	if time.Since(requested) >= phase.SubjectTime {
+		_, leader := n.raft.Leader()
+		wait = wait.For(string(leader))
 	}
 	wait.End()
 	if err == nil {

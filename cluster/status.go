@@ -61,6 +61,27 @@ func (sr *statusReporter) Status() fsm.ClusterStatus {
 	return st
 }
 
+// StateAge returns that field of Status at a fraction of the cost.
+func (sr *statusReporter) StateAge() time.Duration {
+	if sr.raft.Get() == nil {
+		return fsm.UnknownAge
+	}
+	v := sr.health.Verdict()
+	if cmp.Or(sr.guards.Fault(), v.Fault, v.Tolerated).Cause == fsm.CauseSecondCluster {
+		return fsm.UnknownAge
+	}
+	return sr.reads.StateAge()
+}
+
+// IsRemoved is that method of Status at a fraction of the cost.
+func (sr *statusReporter) IsRemoved() bool {
+	if sr.raft.HasServer(sr.raft.ID()) && !sr.member.IsExpelled() {
+		return false
+	}
+	st := sr.Status()
+	return st.IsRemoved()
+}
+
 // localStatus is Status without the verdict of the health monitor.
 func (sr *statusReporter) localStatus() fsm.ClusterStatus {
 	st := fsm.ClusterStatus{

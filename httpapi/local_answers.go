@@ -36,16 +36,16 @@ func (ro *router) hasApplied(index uint64) (applied bool) {
 
 // beginLocalAnswer sets State.Local if the replica allows it, and reports whether it did.
 func (p *pipeline) beginLocalAnswer() bool {
-	ro, st := p.router, p.router.cluster.Status()
+	ro, age := p.router, p.router.replica.StateAge()
 	index, err := requestedIndex(p.rq.Input.HTTP.Header)
 	if err != nil {
 		return false
 	}
 	lagsBehindClient := index > 0 && !ro.hasApplied(index)
-	if lagsBehindClient || !ro.canAnswerLocally(st.StateAge) || st.IsRemoved() {
+	if lagsBehindClient || !ro.canAnswerLocally(age) || ro.replica.IsRemoved() {
 		return false
 	}
-	p.rq.State.Local, p.rq.State.Staleness = true, st.StateAge
+	p.rq.State.Local, p.rq.State.Staleness = true, age
 	return true
 }
 

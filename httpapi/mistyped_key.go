@@ -18,7 +18,7 @@ func (p *pipeline) hasMistypedKey() bool {
 
 // isRecent reports whether the replica is recent enough to tell a mistyped key from a custom or
 // imported token that looks like one.
-func (ro *router) isRecent() bool { return ro.cluster.Status().StateAge <= defaultStaleAge }
+func (ro *router) isRecent() bool { return ro.replica.StateAge() <= defaultStaleAge }
 
 func (p *pipeline) refuseMistypedKey() error {
 	p.rq.Node.KeyCounts.Mistyped.Add(1)

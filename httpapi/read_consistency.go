@@ -87,7 +87,7 @@ func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
 		// Apply checks the caller of a write, so a write needs no barrier. But an engine may call
 		// another system before that check. A node with an old state must not do so for a revoked
 		// token, so it passes a barrier.
-		if !ofEngine || ro.cluster.Status().StateAge <= defaultStaleAge {
+		if !ofEngine || ro.replica.StateAge() <= defaultStaleAge {
 			return nil
 		}
 	case rt.Has(request.WithoutQuorum):
@@ -118,8 +118,7 @@ func (ro *router) allowsStaleRead(rq *request.Context) bool {
 // withinStaleAge reports whether the replica is at most StaleAge behind, which bounds how long a
 // revoked token works for stale reads.
 func (ro *router) withinStaleAge() bool {
-	st := ro.cluster.Status()
-	return st.StateAge <= ro.maxStaleAge
+	return ro.replica.StateAge() <= ro.maxStaleAge
 }
 
 // chargedByCommand reports whether a read is preceded by a command that charges a use-limited token

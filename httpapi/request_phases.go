@@ -60,7 +60,7 @@ func (p *pipeline) deliverAndObserve(w http.ResponseWriter, rs *wire.Response, e
 		p.span.End(p.begin.Add(took), "")
 	}
 	if slow {
-		r.Node, r.Phases = ro.cluster.Status().NodeID, timeline.Shares(took)
+		r.Node, r.Phases = ro.nodeID(), timeline.Shares(took)
 		ro.logSlowRequest(r)
 	}
 }

@@ -50,6 +50,8 @@ type router struct {
 	store       Store
 	state       request.Cluster // the handle of store for all code outside of this package
 	cluster     Cluster
+	replica     replicaStatus
+	nodeID      func() string
 	health      Health // may be nil
 	limits      limits
 	maxStaleAge time.Duration // of the state that serves a stale read
@@ -97,7 +99,8 @@ func New(cfg Config) (http.Handler, error) {
 	node.DefaultTTL, node.MaxTTL = cfg.DefaultTTL, cfg.MaxTTL
 	ro := &router{
 		node: node, store: cfg.Store, state: state, cluster: cfg.Cluster, limits: newLimits(cfg.Limits),
-		maxStaleAge: cfg.Limits.StaleAge,
+		maxStaleAge: cfg.Limits.StaleAge, replica: replicaStatusOf(cfg.Cluster),
+		nodeID: sync.OnceValue(func() string { return cfg.Cluster.Status().NodeID }),
 	}
 	_, node.StoreHasClock = cfg.Store.(interface{ Now() time.Time })
 	node.MemoryLimit = cfg.Limits.Memory

@@ -129,7 +129,7 @@ func (ro *router) reportWaiting() (reports []phase.Report) {
 			Namespace: r.namespace.Path, Millis: time.Since(r.begin).Milliseconds(), Phases: []phase.Share{wait},
 		})
 	}
-	node := ro.cluster.Status().NodeID
+	node := ro.nodeID()
 	for i := range reports {
 		reports[i].Node = node
 	}
