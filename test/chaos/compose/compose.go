@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
@@ -74,8 +75,7 @@ type node struct {
 	dir       string
 	audit     *auditPipe // nil without sick spells
 
-	mu      sync.Mutex // guards lastPID
-	lastPID string     // "" if unknown
+	endpoint atomic.Pointer[endpoint] // the last known one, or nil
 }
 
 // New prepares a cluster. It first removes the remains of runs whose process has ended.
@@ -147,7 +147,7 @@ func (c *Cluster) Start(ctx context.Context) (string, error) {
 func (c *Cluster) Nodes() []target.Node {
 	var all []target.Node
 	for _, n := range c.nodes {
-		all = append(all, target.Node{Name: n.name, URL: n.url()})
+		all = append(all, target.Node{Name: n.name, URL: n.url(), Transport: n.transport()})
 		if c.cfg.Layout.IsDistant(n.index) {
 			all[n.index].LocalURL = fmt.Sprintf("http://127.0.0.1:%d", n.localPort())
 		}

@@ -13,14 +13,14 @@ import (
 // pid returns the process ID of a container on the host, or "0" if it does not run. It queries
 // Docker only if the last known process has ended, because Docker is slow on a busy machine.
 func (n *node) pid(ctx context.Context) (string, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.lastPID != "" && isRunning(n.lastPID) {
-		return n.lastPID, nil
+	if e := n.endpoint.Load(); e != nil && isRunning(e.pid) {
+		return e.pid, nil
 	}
-	pid, err := run(ctx, "docker", "inspect", "-f", "{{.State.Pid}}", n.container)
-	if n.lastPID = pid; err != nil || pid == "0" {
-		n.lastPID = ""
+	const format = "{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"
+	text, err := run(ctx, "docker", "inspect", "-f", format, n.container)
+	pid, ip, hasIP := strings.Cut(text, " ")
+	if err == nil && hasIP {
+		n.endpoint.Store(&endpoint{pid, ip})
 	}
 	return pid, err
 }

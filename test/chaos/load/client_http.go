@@ -39,10 +39,7 @@ func newTransport(nodes []target.Node, combine bool) *transport {
 	for _, n := range nodes {
 		t := n.Transport
 		if t == nil {
-			t = &http.Transport{
-				DialContext:         (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
-				MaxIdleConnsPerHost: 64,
-			}
+			t = target.NewTransport()
 		}
 		newClient := func() *http.Client {
 			return &http.Client{Timeout: requestTimeout, Transport: &combined.Transport{

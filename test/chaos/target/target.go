@@ -6,6 +6,7 @@ package target
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -23,8 +24,14 @@ type Node struct {
 	URL  string // "http://127.0.0.1:8200", or https
 	// LocalURL is the address of a listener with stale_reads = true; "" if the node has none.
 	LocalURL string
-	// Transport connects to the node; nil for plain HTTP. The load closes its idle connections.
+	// Transport connects to the node; nil for NewTransport. The load closes its idle connections.
 	Transport *http.Transport
+}
+
+// NewTransport returns a transport for plain HTTP. It keeps as many connections as the load has requests at a slow
+// node, because new connections would slow that node further.
+func NewTransport() *http.Transport {
+	return &http.Transport{DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext, MaxIdleConnsPerHost: 1024}
 }
 
 // Target is a cluster under test. A run calls Start once, then Disturb once while clients send
