@@ -59,6 +59,8 @@ type AfterDeath struct {
 	// Token is the used-up caller, to which locks and the state of its entities still apply. It is nil
 	// before cluster version 7.
 	Token *token.Record `cbor:"6,keyasint,omitempty"`
+	// OriginBytes is the size of the origin of Token. It is 0 before cluster version 11.
+	OriginBytes int `cbor:"7,keyasint,omitempty"`
 }
 
 // Expired reports whether the lifetime of r has ended at now.
@@ -72,7 +74,7 @@ func (r *Record) size() int {
 			n += len(c)
 		}
 		if m.Token != nil {
-			n += m.Token.Size()
+			n += m.Token.Size() + m.OriginBytes
 		}
 	}
 	return n

@@ -44,6 +44,8 @@ type Receipt struct {
 type UsedUp struct {
 	Record token.Record   `cbor:"1,keyasint"`
 	Parent token.Accessor `cbor:"2,keyasint,omitempty"`
+	// OriginBytes is the size of the origin of Record. It is 0 before cluster version 11.
+	OriginBytes int `cbor:"3,keyasint,omitempty"`
 
 	at token.Instant // of its receipt
 }
@@ -89,7 +91,7 @@ func (t *Table) Add(k Key, at token.Instant, usedUp *UsedUp) { t.AddFor("", k, a
 func (t *Table) AddFor(team namespace.ID, k Key, at token.Instant, usedUp *UsedUp) {
 	r := Receipt{Key: k, At: at, Bytes: receiptBytes, UsedUp: usedUp, Team: team}
 	if usedUp != nil {
-		r.Bytes += usedUpBytes + usedUp.Record.Size()
+		r.Bytes += usedUpBytes + usedUp.Record.Size() + usedUp.OriginBytes
 	}
 	t.push(r)
 	for t.bytes > maxBytes {

@@ -68,7 +68,8 @@ func (r *Record) Limited() bool { return r.UseLimited() }
 // Expired reports whether the token's own deadline has passed at now.
 func (r *Record) Expired(now Instant) bool { return r.Deadline != 0 && r.Deadline <= now }
 
-// Size returns the total length of the token's texts, without Login.Origin.
+// Size returns the total length of the token's texts, without Login.Origin. The forest stores an
+// origin apart, and the bounds of a token do not count it.
 func (r *Record) Size() int {
 	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) +
 		len(r.Login.Data) + len(r.Login.Creators)
@@ -85,6 +86,9 @@ func (r *Record) Size() int {
 	}
 	return n + r.Inherited.Size()
 }
+
+// SizeWithOrigin is Size for a copy of the token that keeps its Login.Origin.
+func (r *Record) SizeWithOrigin() int { return r.Size() + len(r.Login.Origin) }
 
 // HasPolicy reports whether name is one of the token's policies.
 func (r *Record) HasPolicy(name string) bool {

@@ -75,6 +75,8 @@ import (
 //   - encryptedBackupVersion: a cluster with a seal encrypts its backups.
 //   - BatchFilterVersion: a revocation by filter, and a holder's lock by filter, stop batch tokens.
 //   - lockEscapeVersion: no change takes a token out of a lock.
+//   - EndedHolderVersion in package holder: the lock of a holder whose ancestor has ended is left to administrators.
+//   - countedOriginVersion: the origin of a used-up token counts in its receipt and its idempotency records.
 //   - EndedCredentialsVersion: the restore of a snapshot revives no credential that has ended.
 //   - TakeoverVersion: the restored state of another cluster is a copy with inherited leases until a takeover.
 //   - RetentionVersion: a disabled mount with protected keys can be undone for a week, without an archive.

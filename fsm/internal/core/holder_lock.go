@@ -228,7 +228,7 @@ func (ts *Tokens) HolderLocksOf(a token.Accessor, now token.Instant) []AttachedL
 // OwnLocks returns the locks in force that belong to a holder. Those on batch tokens have no accessor.
 func (ts *Tokens) OwnLocks(own OwnTrees, now token.Instant) []AttachedLock {
 	now = ts.Meta.Now(now)
-	o, alive := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity), ts.Forest.NewLiveness(now, maxOwnSteps)
+	o, alive := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity), ts.OwnLiveness(now)
 	locks := ts.attached(slices.DeleteFunc(ts.HolderLocks.Of(o), func(l *HolderLock) bool {
 		return l.Expired(now) || !alive.Holds(l.Ref)
 	}))

@@ -227,12 +227,18 @@ func (d *Deduplication) findAnswer(caller token.Hash, k idempotency.Key, now tok
 	return r
 }
 
+// countedOriginVersion is the cluster version from which the origin of a used-up token counts as memory.
+const countedOriginVersion = 11
+
 // afterDeathOf returns the conditions under which the answers to rec remain accessible after its
 // last use.
 func (d *Deduplication) afterDeathOf(ref forest.Ref, rec *token.Record) idempotency.AfterDeath {
 	left := idempotency.AfterDeath{Deadline: rec.Deadline, Path: rec.Path, BoundCIDRs: rec.BoundCIDRs}
 	if d.meta.Supports(ProofVersion) {
 		left.Token = new(*rec)
+	}
+	if d.meta.Supports(countedOriginVersion) {
+		left.OriginBytes = len(rec.Login.Origin)
 	}
 	if parent := d.tokens.Forest.Parent(ref); parent != 0 {
 		left.Parent = new(d.tokens.Forest.Token(parent).Copy()).Accessor()

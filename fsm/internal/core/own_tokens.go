@@ -41,6 +41,11 @@ func (ts *Tokens) OwnershipOf(holder forest.Ref, entity bool) *forest.Ownership 
 	return ts.Forest.NewOwnership(holder, entities, maxOwnSteps)
 }
 
+// OwnLiveness returns a Liveness with the bound of a holder's request.
+func (ts *Tokens) OwnLiveness(now token.Instant) *forest.Liveness {
+	return ts.Forest.NewLiveness(now, maxOwnSteps)
+}
+
 // Holds reports whether the accessor belongs to the holder or to one of its live tokens.
 func (ts *Tokens) Holds(own OwnTrees, a token.Accessor, now token.Instant) bool {
 	r := ts.Forest.FindAccessor(a)

@@ -55,7 +55,8 @@ func (c *ChargeToken) Apply(m *Machine, x *ApplyContext) Result {
 	rec := ts.Forest.Record(ref)
 	if rec.UsesLeft == 1 {
 		rec.UsesLeft = 0
-		usedUp = &receipt.UsedUp{Record: rec, Parent: m.Dedup.afterDeathOf(ref, &rec).Parent}
+		left := m.Dedup.afterDeathOf(ref, &rec)
+		usedUp = &receipt.UsedUp{Record: rec, Parent: left.Parent, OriginBytes: left.OriginBytes}
 	}
 	r := m.ApplyCommand(&UseToken{Caller: c.Caller})
 	if r.Caller != nil {

@@ -10,13 +10,24 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// liftableBy reports whether a lock belongs to the holder or to one of its tokens. The lock of a
+// EndedHolderVersion is the cluster version from which a holder also counts as ended if only its ancestor
+// has ended, and the holder is not reclaimed yet.
+const EndedHolderVersion = 11
+
+// liftableBy returns a test of whether a lock belongs to the holder or to one of its tokens. The lock of a
 // holder that has ended is left to administrators.
-func liftableBy(l *core.HolderLock, o *forest.Ownership, now token.Instant) bool {
-	if l.Holder == "" {
-		return slices.Contains(o.Entities, l.Entity)
+func liftableBy(ts *core.Tokens, o *forest.Ownership) func(*core.HolderLock) bool {
+	now := ts.Meta.At
+	alive := ts.OwnLiveness(now)
+	return func(l *core.HolderLock) bool {
+		switch {
+		case l.Holder == "":
+			return slices.Contains(o.Entities, l.Entity)
+		case !o.IncludesAlive(l.Holder, now):
+			return false
+		}
+		return !ts.Meta.Supports(EndedHolderVersion) || alive.Holds(ts.Forest.FindAccessor(l.Holder))
 	}
-	return o.IncludesAlive(l.Holder, now)
 }
 
 // LockOwn locks tokens of its caller with their descendants, and replaces the caller's earlier locks
@@ -69,8 +80,12 @@ func (c *LockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if !ok {
 		return core.Refuse(core.Invalid, refusal.LockedTreesTooLarge, core.MaxOwnTokens)
 	}
+	isLiftable := liftableBy(ts, o)
+	givesWay := func(l *core.HolderLock) bool {
+		return l.Expired(x.At) || (l.Holder != "" && l.Holder != o.Accessor() && isLiftable(l))
+	}
 	for _, r := range targets {
-		displaced, ok := roomForLock(ts, o, r, ended)
+		displaced, ok := roomForLock(ts, r, ended, givesWay)
 		if !ok {
 			return core.Refuse(core.Invalid, refusal.TooManyLocksOfToken, core.MaxLocksOfToken)
 		}
@@ -95,7 +110,7 @@ func (c *LockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 // roomForLock returns the lock that a new one on r displaces, if r has no room without ended. Only
 // the lock of one of the holder's tokens gives way, so a child cannot keep its parent from locking.
 func roomForLock(
-	ts *core.Tokens, o *forest.Ownership, r forest.Ref, ended []*core.HolderLock,
+	ts *core.Tokens, r forest.Ref, ended []*core.HolderLock, givesWay func(*core.HolderLock) bool,
 ) (displaced []*core.HolderLock, ok bool) {
 	locks := slices.DeleteFunc(ts.HolderLocks.On(ts.Forest.Token(r).Hash()), func(l *core.HolderLock) bool {
 		return slices.Contains(ended, l)
@@ -103,9 +118,7 @@ func roomForLock(
 	if len(locks) < core.MaxLocksOfToken {
 		return nil, true
 	}
-	i := slices.IndexFunc(locks, func(l *core.HolderLock) bool {
-		return l.Expired(ts.Meta.At) || l.Holder != "" && l.Holder != o.Accessor() && liftableBy(l, o, ts.Meta.At)
-	})
+	i := slices.IndexFunc(locks, givesWay)
 	if i < 0 {
 		return nil, false
 	}
@@ -140,9 +153,10 @@ func (c *UnlockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return liftHolderLocks(ts, locks, causeHolder, ifNone)
 	}
 	var locks []*core.HolderLock
+	isLiftable := liftableBy(ts, o)
 	for _, r := range x.ResolveOwnTokens(o, c.Target) {
 		locks = slices.DeleteFunc(ts.HolderLocks.On(ts.Forest.Token(r).Hash()), func(l *core.HolderLock) bool {
-			return !liftableBy(l, o, x.At)
+			return !isLiftable(l)
 		})
 	}
 	return liftHolderLocks(ts, locks, causeHolder, core.Refuse(core.NotFound, refusal.NoOwnLock))

@@ -158,7 +158,7 @@ func (s *Search) List(q forest.Query) (TokenPage, error) {
 			break
 		}
 		page.Tokens = append(page.Tokens, s.describe(e.Ref))
-		size += page.Tokens[i].Record.Size()
+		size += page.Tokens[i].Record.SizeWithOrigin()
 	}
 	return page, nil
 }
@@ -171,7 +171,7 @@ func (s *Search) Lineage(a token.Accessor, limit int) (tokens []core.ListedToken
 		size <= maxPageBytes; ref = s.visibleParent(ref) {
 		t := s.describe(ref)
 		if tokens = append(tokens, t); len(tokens) > 1 {
-			size += t.Record.Size()
+			size += t.Record.SizeWithOrigin()
 		}
 	}
 	return tokens

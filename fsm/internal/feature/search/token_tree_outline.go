@@ -32,7 +32,7 @@ func (s *Search) Outline(q forest.OutlineQuery, groupBy filter.Field) (Outline, 
 	for i, size := 0, 0; i < len(found.Branches) && size <= maxPageBytes; i++ {
 		b := found.Branches[i]
 		o.Branches, o.Sizes = append(o.Branches, s.describe(b.Ref)), append(o.Sizes, b.Size)
-		size += o.Branches[i].Record.Size()
+		size += o.Branches[i].Record.SizeWithOrigin()
 	}
 	if groupBy == filter.Owner {
 		o.Groups = forest.LargestCounts(s.countByOwner(found.Singles), maxTokenGroups)

@@ -63,7 +63,7 @@ func customerOf(m *core.Machine, id token.BudgetID) (token.BudgetID, token.Insta
 
 // size weighs the token as recovery.RecoveredSize does.
 func (t *ReturningToken) size() int {
-	n := t.Record.Size()
+	n := t.Record.SizeWithOrigin()
 	for _, e := range t.Cubbyhole {
 		n += len(e.Key) + len(e.Value)
 	}
