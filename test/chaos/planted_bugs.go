@@ -254,6 +254,9 @@ var bugs = []bug{
 	{"restore-drops-transit-keys", "a restore drops the key versions that are newer than its backup", []string{"transit"}, []edit{
 		{"fsm/internal/core/restore_kept_storage.go", "if !mg.Restored.Meta.Supports(KeptStorageVersion) {", "if PLANTED || !mg.Restored.Meta.Supports(KeptStorageVersion) {"},
 	}},
+	{"disable-destroys-keys", "a disabled mount with a protected key is not retained", []string{"retained"}, []edit{
+		{"fsm/internal/feature/recovery/retain.go", "if !isProtected(m, ask.Rules, &mt) {", "if PLANTED || !isProtected(m, ask.Rules, &mt) {"},
+	}},
 	{"restore-reverts-plugin", "a restore turns the storage of a plugin back", []string{"once"}, []edit{
 		{"fsm/internal/feature/hosting/storage.go", "if present[mt.UUID] &&", "if !PLANTED && present[mt.UUID] &&"},
 	}},

@@ -81,6 +81,8 @@
 //     node through rotations, restarts and the restores of later backups.
 //   - transit: ciphertexts that are made while all nodes rotate their key. Each decrypts on every
 //     node, also after the restore of an earlier backup.
+//   - retained: a transit key whose mount is disabled, and brought back without the archive. It
+//     decrypts on every node, also after restarts and the restores of later backups.
 //   - certificate: X.509 and SSH certificates that all nodes issue at once, while their issuer is
 //     rotated. Each is good on every node until the revocation of its serial, and never afterwards:
 //     in OCSP, at cert/SERIAL, and in the CRL or the KRL. No restore changes that.

@@ -25,6 +25,7 @@ var promises = map[history.Topic]string{
 	history.TheftReport:       "P22",
 	history.SealedSecret:      "seal",
 	history.Ciphertext:        "transit",
+	history.RetainedKey:       "retained",
 	history.Certificate:       "certificate",
 	history.TiedCertificate:   "P18",
 	history.StoredBackups:     "backup",
@@ -196,9 +197,16 @@ func (it *item) validDuring(o *history.Operation) *history.Operation {
 		it.topic == history.ArchivedMoment || it.topic == history.TheftReport ||
 		it.topic == history.PluginSecret // by every restore
 	return it.find(func(e *history.Operation) bool {
-		return (e.Kind == history.IssueItem || e.Kind == history.UseItem) && e.Outcome == history.Applied &&
-			e.Return < o.Invoke && (kept || len(it.restoresThatMayUndo(e, o)) == 0)
+		return it.provesValid(e) && e.Return < o.Invoke && (kept || len(it.restoresThatMayUndo(e, o)) == 0)
 	})
+}
+
+// provesValid reports whether the answer to e shows that the item was valid.
+func (it *item) provesValid(e *history.Operation) bool {
+	if it.topic == history.RetainedKey && e.Kind == history.IssueItem {
+		return !e.Failed()
+	}
+	return (e.Kind == history.IssueItem || e.Kind == history.UseItem) && e.Outcome == history.Applied
 }
 
 // counts reports whether the success of e, another operation, still limits the answer to o. Of two

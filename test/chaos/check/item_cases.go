@@ -84,6 +84,10 @@ var itemCases = []itemCase{
 	{history.Ciphertext, itemValid, afterRestore, "transit:   of them, after a later restore"},
 	{history.Ciphertext, itemValid, afterOlderBackup, "transit:   of them, after the restore of an earlier backup"},
 
+	{history.RetainedKey, itemValid, nil, "retained: decryptions with a key whose mount was disabled and undone"},
+	{history.RetainedKey, itemValid, afterKill, "retained:   of them, at a node that was killed since"},
+	{history.RetainedKey, itemValid, afterRestore, "retained:   of them, after a later restore"},
+
 	{history.Certificate, itemValid, nil, "certificate: requests for the status of a good certificate"},
 	{history.Certificate, itemValid, afterOlderBackup, "certificate:   of them, after the restore of an earlier backup"},
 	{history.Certificate, itemEnded, nil, "certificate: requests after its revocation by serial"},

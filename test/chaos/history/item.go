@@ -45,6 +45,9 @@ const (
 	// Ciphertext is the result of an encryption. A use is a decryption that must return its plaintext.
 	// No restore undoes it.
 	Ciphertext Topic = "ciphertext"
+	// RetainedKey is a transit key whose mount was disabled. Its issue is the undo of that request, and a use
+	// is a decryption. Any answer to the undo issues it, because only a repeat may be refused.
+	RetainedKey Topic = "retained-key"
 	// Certificate is an X.509 or SSH certificate that ends with the revocation of its serial. A use
 	// succeeds if a node calls it good. No restore undoes its issue or its end.
 	Certificate Topic = "certificate"

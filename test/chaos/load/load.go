@@ -268,7 +268,7 @@ func (l *Load) Run(ctx context.Context) {
 		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},
 		{l.pki.play}, {l.ssh.play}, {(*client).stealLogin}, {(*client).collectApproval},
 		{(*client).redeemCode, (*client).redeemCode, (*client).useAccessTokens},
-		{(*client).runTeam, (*client).runTeam, (*client).lockTeam},
+		{(*client).runTeam, (*client).runTeam, (*client).lockTeam}, {(*client).retainKey},
 	} {
 		start(func(c *client, ctx context.Context) { c.playRounds(ctx, rounds...) })
 	}

@@ -36,15 +36,17 @@ func (c *client) encryptText(context.Context) func() {
 	if rotations.Wait(); r.outcome != history.Applied {
 		return nil
 	}
-	ciphertext := r.body.Data.Ciphertext
-	decrypt := func() {
-		it.try(history.UseItem, request{
-			method: "POST", path: transitMount + "/decrypt/" + name, token: c.cfg.Root,
-			body: map[string]any{"ciphertext": ciphertext}, interpret: func(r *response) {
-				r.refuseUnless(string(r.body.Data.Plaintext) == string(plain), "the plaintext is another one")
-			},
-		})
-	}
+	decrypt := func() { it.decrypt(transitMount+"/decrypt/"+name, r.body.Data.Ciphertext, plain) }
 	decrypt()
 	return decrypt
+}
+
+// decrypt uses the item on all nodes, each of which must return plain.
+func (it *item) decrypt(path, ciphertext string, plain []byte) {
+	it.try(history.UseItem, request{
+		method: "POST", path: path, token: it.cfg.Root,
+		body: map[string]any{"ciphertext": ciphertext}, interpret: func(r *response) {
+			r.refuseUnless(string(r.body.Data.Plaintext) == string(plain), "the plaintext is another one")
+		},
+	})
 }
