@@ -19,6 +19,17 @@ func frozenOf(f *core.Frozen) *Frozen { return &Frozen{view.OfFrozen(f), f} }
 // Freeze returns an immutable copy. It must run on the machine's writer.
 func (m *Machine) Freeze() *Frozen { return frozenOf(m.core.Freeze()) }
 
+// FrozenCovers is an immutable copy of the tokens that locks cover, and of the counts of tokens in budgets.
+type FrozenCovers struct{ core *core.FrozenCovers }
+
+// FreezeCovers adds the covers to f, which m.Freeze must have returned for the present index.
+func (m *Machine) FreezeCovers(f *Frozen) FrozenCovers {
+	return FrozenCovers{m.core.FreezeCovers(f.core)}
+}
+
+// Compare returns the differences from fresh, which was restored from the rows of the same index.
+func (c FrozenCovers) Compare(fresh *Machine) error { return c.core.Compare(fresh.core) }
+
 // Portable returns the part of the state that MergeClusterState takes from a snapshot.
 func (f *Frozen) Portable() *Frozen { return frozenOf(f.core.Portable()) }
 

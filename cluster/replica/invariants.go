@@ -2,11 +2,9 @@ package replica
 
 import (
 	"context"
-	"fmt"
-	"maps"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/snapshot/derived"
 )
 
 // VerifyInvariants checks the invariants of the state machine, and holds the lock only for bounded steps. It
@@ -15,30 +13,36 @@ func (r *Replica) VerifyInvariants(ctx context.Context) error {
 	if err := r.verifyCopy(ctx); err != nil {
 		return err
 	}
-	var err error
-	for from := forest.Ref(0); ctx.Err() == nil; {
-		r.View(func(m *fsm.Machine) { from, err = m.CheckTokenIndexes(from) })
-		if from == 0 {
+	if err := verifyInSteps(ctx, r, (*fsm.Machine).CheckTokenIndexes); err != nil {
+		return err
+	}
+	return verifyInSteps(ctx, r, func(m *fsm.Machine, from int) (int, error) { return m.Identities().CheckIndexes(from) })
+}
+
+// verifyInSteps runs a check of the running machine, and releases the lock between its steps.
+func verifyInSteps[T comparable](ctx context.Context, r *Replica, step func(*fsm.Machine, T) (T, error)) (err error) {
+	var from, end T
+	for ctx.Err() == nil {
+		r.View(func(m *fsm.Machine) { from, err = step(m, from) })
+		if from == end {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// verifyCopy restores the state into a second machine, which checks its invariants. That machine
-// counts its memory anew, and verifyCopy compares the result with the replica's memory counters to
-// find those that have drifted.
+// verifyCopy restores the state into a second machine, which checks its invariants. That machine derives
+// its indexes and counts anew, so a comparison finds those of the replica that have drifted.
 func (r *Replica) verifyCopy(ctx context.Context) error {
 	if err := r.Err(); err != nil {
 		return err
 	}
 	r.mu.Lock()
-	frozen := r.visibleMachine().Freeze()
-	counted := r.visibleMachine().MemoryByArea()
+	running := derived.Capture(r.visibleMachine())
 	r.mu.Unlock()
 
 	restorer := fsm.NewRestorer()
-	err := frozen.Encoded(func(kind fsm.RowKind, body []byte) error {
+	err := running.Frozen.Encoded(func(kind fsm.RowKind, body []byte) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -51,8 +55,5 @@ func (r *Replica) verifyCopy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if recounted := restored.MemoryByArea(); !maps.Equal(counted, recounted) {
-		return fmt.Errorf("the memory counters are %v, but the state adds up to %v", counted, recounted)
-	}
-	return nil
+	return running.Compare(restored)
 }

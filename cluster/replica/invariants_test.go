@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -53,5 +55,55 @@ func TestEntriesAreAppliedDuringACheck(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	if err := r.VerifyInvariants(probingContext{ctx, cancel}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v from a canceled check, want %v", err, context.Canceled)
+	}
+}
+
+func TestCheckNamesWhatDiffersFromAFreshDerivation(t *testing.T) {
+	t.Parallel()
+	root, parent, child, other := token.Hash{1}, token.Hash{2}, token.Hash{3}, token.Hash{4}
+	create := func(h, parent token.Hash, name string) fsm.Command {
+		return &fsm.CreateToken{Caller: fsm.Caller{Token: parent, Epoch: 1}, Token: token.Record{
+			Hash: h, Parent: parent, Accessor: token.Accessor(name), DisplayName: name, Type: token.Service,
+			Path: "auth/token/create", TTL: 1e12, Policies: []string{policy.Default},
+		}}
+	}
+	toggleCover := func(ts *fsm.Tokens, h token.Hash) {
+		l := ts.FilterLocks[0]
+		l.Selector = l.Selector.ToggleCover(ts.Forest.Token(ts.Forest.Find(h)))
+	}
+	for name, c := range map[string]struct {
+		damage func(*fsm.Tokens)
+		want   string
+	}{
+		"no damage": {func(*fsm.Tokens) {}, ""},
+		"a cover lacks a token": {
+			func(ts *fsm.Tokens) { toggleCover(ts, child) },
+			`the cover of lock "l" has the token with the accessor child: false, derived anew: true`,
+		},
+		"a cover has a bystander": {
+			func(ts *fsm.Tokens) { toggleCover(ts, other) },
+			`the cover of lock "l" has the token with the accessor other: true, derived anew: false`,
+		},
+		"a quota misses a token": {func(ts *fsm.Tokens) { ts.Forest.OnActive(nil) }, ".total is 3, derived anew: 4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := New(Config{Logger: hclog.NewNullLogger()})
+			r.Apply(entryLog(t, 1,
+				&fsm.Initialize{ClusterID: "c", Policies: []policy.Policy{{Name: policy.Default}}, Root: token.Record{
+					Hash: root, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root",
+				}},
+				&fsm.SetClusterVersion{Version: fsm.ClusterVersion},
+				create(parent, root, "parent"), create(child, parent, "child"), create(other, root, "other"),
+				&fsm.PutLock{Lock: fsm.Lock{Name: "l", Filter: `accessor == "parent"`, Dialect: filter.Current, Descendants: true}},
+				&fsm.PutLeaseQuota{Name: "q", Max: new(100)},
+			))
+			c.damage(r.machine.Tokens())
+			r.Apply(entryLog(t, 2, create(token.Hash{5}, root, "late")))
+
+			err := r.VerifyInvariants(t.Context())
+			if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("got %v, want %q", err, c.want)
+			}
+		})
 	}
 }

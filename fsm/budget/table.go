@@ -43,6 +43,9 @@ func (t *Table) Footprint() int { return t.Len()*budgetBytes + ordered.Weight(t.
 // Has reports whether the budget exists.
 func (t *Table) Has(id token.BudgetID) bool { return t.find(id) != nil }
 
+// TokensOf returns Budget.Tokens of a budget that exists.
+func (t *Table) TokensOf(id token.BudgetID) uint64 { return t.find(id).Tokens }
+
 func (t *Table) at(slot int) *Budget { return &t.pages[slot/pageSize][slot%pageSize] }
 
 // find returns a budget for reading, or nil.

@@ -6,7 +6,7 @@ import "fmt"
 const checkedSlots = 1024
 
 // CheckIndexes verifies that a bounded number of tokens are in all their indexes: those by hash,
-// accessor and deadline, and the lists of their parent and their path. Lookups, expiry and
+// accessor and deadline, and the lists of their parent, path and entity. Lookups, expiry and
 // revocations depend on them. A snapshot has none of these indexes, so their damage shows only in
 // the running forest.
 //
@@ -42,6 +42,8 @@ func (f *Forest) indexWithout(r Ref) string {
 		return "path"
 	case n.state == Active && n.deadline != 0 && !f.deadlines.has(r, n.deadline):
 		return "deadline"
+	case n.state == Active && f.owners.at(r).newer == 0 && f.owners.isTop(r, f.owners.entityOf(r)):
+		return "entity"
 	}
 	return ""
 }

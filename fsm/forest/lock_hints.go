@@ -1,6 +1,9 @@
 package forest
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // lockHints remembers the tokens that a holder's lock has covered at some time. tops has the tokens
 // that were locked, and covered has them with their descendants, including those that came later.
@@ -59,6 +62,22 @@ func (f *Forest) HintLock(tops, covered []Ref) {
 
 // MayBeCovered reports whether a holder's lock may cover r. It reads one bit.
 func (f *Forest) MayBeCovered(r Ref) bool { return f.lockHints.covered.contains(r) }
+
+// LockHints is an immutable copy of the hints of a forest.
+type LockHints struct{ hints lockHints }
+
+// FreezeLockHints copies two bits for each token.
+func (f *Forest) FreezeLockHints() LockHints {
+	return LockHints{lockHints{slices.Clone(f.lockHints.tops), slices.Clone(f.lockHints.covered)}}
+}
+
+// Include reports whether r has every hint that the token t of another forest has.
+func (h LockHints) Include(r Ref, t Token) bool {
+	other := &t.forest.lockHints
+	lacksTop := other.tops.contains(t.ref) && !h.hints.tops.contains(r)
+	lacksCover := other.covered.contains(t.ref) && !h.hints.covered.contains(r)
+	return !lacksTop && !lacksCover
+}
 
 // LockTops yields those of r and its ancestors that may have a holder's lock, nearest first.
 func (f *Forest) LockTops(r Ref) iter.Seq[Ref] {

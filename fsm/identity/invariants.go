@@ -13,6 +13,49 @@ func (s *Store) Check(epoch uint64) error {
 	return cmp.Or(s.checkEntities(epoch), s.groups.check(epoch))
 }
 
+// CheckIndexes verifies that a bounded number of entities are in the indexes, which no snapshot contains.
+// The first step starts at 0, and each returns the start of the next, or 0 after the last. The store may
+// change between steps.
+func (s *Store) CheckIndexes(from int) (next int, err error) {
+	const checkedKeys = 1024
+	var hashes []uint64
+	at := slot(max(from, 1))
+	for work := 0; at <= s.records.last; at++ {
+		if work >= checkedKeys {
+			return int(at), nil
+		}
+		work++
+		if s.records.at(at).encoded == "" {
+			continue
+		}
+		e := s.records.at(at).entity()
+		hashes = s.appendHashes(hashes[:0], &e)
+		work += len(hashes)
+		if err := s.checkIndexed(at, &e, hashes); err != nil {
+			return 0, err
+		}
+	}
+	return 0, nil
+}
+
+// checkIndexed verifies that the indexes lead to the entity e, which has these hashes.
+func (s *Store) checkIndexed(at slot, e *Entity, hashes []uint64) error {
+	for _, hash := range hashes {
+		if s.index.find(hash, func(i slot) bool { return i == at }) != at {
+			return fmt.Errorf("the index lacks a key of entity %s", e.ID)
+		}
+	}
+	if len(e.Aliases) > longAliases && !slices.Equal(s.aliasOffsets[at], offsetsOf(e.Aliases, 0)) {
+		return fmt.Errorf("the offsets of the aliases of entity %s are wrong", e.ID)
+	}
+	for key := range e.groups.All {
+		if _, listed := s.groups.members[key][at]; !listed {
+			return fmt.Errorf("entity %s and the group with the key %s disagree about its membership", e.ID, key)
+		}
+	}
+	return nil
+}
+
 func (s *Store) checkEntities(epoch uint64) error {
 	var hashes []uint64
 	entities, keys, bytes, memberships := 0, 0, 0, 0
@@ -20,18 +63,10 @@ func (s *Store) checkEntities(epoch uint64) error {
 		e := s.records.at(at).entity()
 		hashes = s.appendHashes(hashes[:0], &e)
 		entities, keys, bytes = entities+1, keys+len(hashes), bytes+entityFootprint(s.records.at(at), len(hashes), &e)
-		for _, hash := range hashes {
-			if s.index.find(hash, func(i slot) bool { return i == at }) != at {
-				return fmt.Errorf("the index lacks a key of entity %s", e.ID)
-			}
+		if err := s.checkIndexed(at, &e, hashes); err != nil {
+			return err
 		}
-		if len(e.Aliases) > longAliases && !slices.Equal(s.aliasOffsets[at], offsetsOf(e.Aliases, 0)) {
-			return fmt.Errorf("the offsets of the aliases of entity %s are wrong", e.ID)
-		}
-		for key := range e.groups.All {
-			if _, listed := s.groups.members[key][at]; !listed {
-				return fmt.Errorf("entity %s and the group with the key %s disagree about its membership", e.ID, key)
-			}
+		for range e.groups.All {
 			memberships++
 		}
 		if max(e.epoch, e.loginEpoch) > epoch || s.isRetired(e.ID) {

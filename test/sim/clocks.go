@@ -67,11 +67,7 @@ func RunClocks(seed uint64, steps int) error {
 	if err != nil {
 		return fmt.Errorf("clocks of seed %d: %w", seed, err)
 	}
-	rows, err := encodeRows(r.machine)
-	if err != nil {
-		return err
-	}
-	restored, err := restore(rows)
+	restored, err := thaw(r.machine)
 	if err != nil || !slices.Equal(restored.Calendar().Eras(), r.machine.Calendar().Eras()) {
 		return fmt.Errorf("clocks of seed %d: the snapshot lacks the calendar: %v", seed, err)
 	}

@@ -121,14 +121,14 @@ func (r *run) compareRequests() error {
 // compareReplica restores the previous index and applies the last entry. The rows must equal those
 // of the original machine.
 func (r *run) compareReplica() error {
-	replica, err := restore(r.before)
+	replica, err := r.before.restore()
 	if err != nil {
 		return fmt.Errorf("restoring index %d: %w", r.index-1, err)
 	}
 	if _, err := replica.Apply(r.index, r.log[len(r.log)-1]); err != nil {
 		return err
 	}
-	want, err := encodeRows(r.machine)
+	want, err := checkpointOf(r.machine)
 	if err != nil {
 		return err
 	}
@@ -136,11 +136,8 @@ func (r *run) compareReplica() error {
 	if err != nil {
 		return err
 	}
-	if !bytes.Equal(got, want) {
+	if !bytes.Equal(got, want.rows) {
 		return fmt.Errorf("a replica restored at index %d differs after entry %d", r.index-1, r.index)
-	}
-	if err := compareMemory(replica, r.machine); err != nil {
-		return err
 	}
 	r.before = want
 	if r.index%fullEvery == 0 {

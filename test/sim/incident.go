@@ -34,7 +34,7 @@ func (r *run) compareIncident() error {
 	if m.stage != raised || len(m.all) == 0 || r.index%incidentEvery != 0 {
 		return nil
 	}
-	machine, err := r.machine.Freeze().Thaw()
+	machine, err := thaw(r.machine)
 	if err != nil {
 		return err
 	}

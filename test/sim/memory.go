@@ -1,11 +1,6 @@
 package sim
 
-import (
-	"fmt"
-	"maps"
-
-	"github.com/tokengrove/grove/fsm"
-)
+import "github.com/tokengrove/grove/fsm"
 
 // budgetCommand sets a memory budget, sometimes an invalid one. The simulated state stays far below
 // the smallest budget, so every later command passes it.
@@ -22,13 +17,4 @@ func (m *model) setBudget(bytes int64) fsm.Code {
 		return fsm.Invalid
 	}
 	return 0
-}
-
-// compareMemory checks that a restored replica counts the same memory. No row holds these counts,
-// but refusals depend on them.
-func compareMemory(replica, original *fsm.Machine) error {
-	if got, want := replica.MemoryByArea(), original.MemoryByArea(); !maps.Equal(got, want) {
-		return fmt.Errorf("a restored replica counts the memory %v, want %v", got, want)
-	}
-	return nil
 }

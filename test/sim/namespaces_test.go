@@ -116,7 +116,7 @@ func (n *namespaceRun) simulate(steps int) error {
 	if err := n.applyAndCompare(&fsm.SetClusterVersion{Version: fsm.ClusterVersion}, accepted); err != nil {
 		return err
 	}
-	var backup []byte
+	var backup checkpoint
 	for i := range steps {
 		if n.r.IntN(10) == 0 {
 			n.model.at = n.model.at.Add(time.Duration(n.r.IntN(120)) * time.Second)
@@ -440,8 +440,8 @@ func (n *namespaceRun) compareCredentials() error {
 }
 
 // compareRestore requires that the restore of a backup keeps the present lock of each namespace.
-func (n *namespaceRun) compareRestore(backup []byte) error {
-	m, err := restore(backup)
+func (n *namespaceRun) compareRestore(backup checkpoint) error {
+	m, err := backup.restore()
 	if err != nil {
 		return err
 	}
@@ -451,5 +451,6 @@ func (n *namespaceRun) compareRestore(backup []byte) error {
 			return fmt.Errorf("after a restore, %q has the lock %d, want %d", want.path, got.Lock[0], want.lock)
 		}
 	}
-	return m.Check()
+	_, err = thaw(m)
+	return cmp.Or(m.Check(), err)
 }

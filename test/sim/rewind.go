@@ -31,7 +31,7 @@ func (r *run) rewindTo(moment int, undo []string) error {
 			named = append(named, revokedByName(e, results, undo)...)
 		}
 		if i+1 == moment && err == nil {
-			if then, err = history.Freeze().Thaw(); err == nil {
+			if then, err = thaw(history); err == nil {
 				rw, err = fsm.NewRewind(history, fsm.RewindConfig{Undo: undo})
 			}
 		}
@@ -39,7 +39,7 @@ func (r *run) rewindTo(moment int, undo []string) error {
 			return err
 		}
 	}
-	if rows, err := encodeRows(history); err != nil || !bytes.Equal(rows, r.before) {
+	if rows, err := encodeRows(history); err != nil || !bytes.Equal(rows, r.before.rows) {
 		return errors.Join(errors.New("the observed machine has other rows"), err)
 	}
 	m, _, _, err := rw.Merge()
@@ -48,7 +48,7 @@ func (r *run) rewindTo(moment int, undo []string) error {
 	} else if err != nil {
 		return err
 	}
-	if m, err = m.Freeze().Thaw(); err != nil {
+	if m, err = thaw(m); err != nil {
 		return err
 	}
 	for _, a := range named {

@@ -2,11 +2,8 @@ package sim
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"time"
-
-	"github.com/fxamacker/cbor/v2"
 
 	"github.com/tokengrove/grove/fsm"
 )
@@ -22,8 +19,8 @@ type run struct {
 	log     [][]byte
 	index   uint64
 	seq     uint64
-	before  []byte // the snapshot rows at the previous index
-	raise   int    // the step at which the cluster version is raised
+	before  checkpoint // at the previous index
+	raise   int        // the step at which the cluster version is raised
 }
 
 // fullEvery is the number of steps between round trips through a complete snapshot file. The other
@@ -66,7 +63,7 @@ func Log(seed uint64, steps int) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.before, err = encodeRows(r.machine); err != nil {
+	if r.before, err = checkpointOf(r.machine); err != nil {
 		return nil, err
 	}
 	err = r.undo()
@@ -121,7 +118,7 @@ func (r *run) start() error {
 	if err != nil {
 		return err
 	}
-	r.before, err = encodeRows(r.machine)
+	r.before, err = checkpointOf(r.machine)
 	return err
 }
 
@@ -216,41 +213,6 @@ func mustCommand(it fsm.Item) fsm.Command {
 	return c
 }
 
-// encodeRows returns the snapshot rows of m, each as kind, length and CBOR body.
-func encodeRows(m *fsm.Machine) ([]byte, error) {
-	var b []byte
-	err := m.Freeze().Rows(func(kind fsm.RowKind, row any) error {
-		body, err := encoder.Marshal(row)
-		b = binary.AppendUvarint(append(b, byte(kind)), uint64(len(body)))
-		b = append(b, body...)
-		return err
-	})
-	return b, err
-}
-
-// restore is the inverse of encodeRows.
-func restore(b []byte) (*fsm.Machine, error) {
-	r := fsm.NewRestorer()
-	for len(b) > 0 {
-		size, n := binary.Uvarint(b[1:])
-		end := 1 + n + int(size)
-		if err := r.Add(fsm.RowKind(b[0]), b[1+n:end]); err != nil {
-			return nil, err
-		}
-		b = b[end:]
-	}
-	return r.Finish()
-}
-
-// encoder is CBOR's core deterministic form, as the snapshot package uses it.
-var encoder = func() cbor.EncMode {
-	m, err := cbor.CoreDetEncOptions().EncMode()
-	if err != nil {
-		panic(err)
-	}
-	return m
-}()
-
 // replay checks that applying the whole log to a new machine produces the same rows.
 func (r *run) replay() error {
 	m := fsm.New()
@@ -263,7 +225,7 @@ func (r *run) replay() error {
 	if err != nil {
 		return err
 	}
-	if !bytes.Equal(got, r.before) {
+	if !bytes.Equal(got, r.before.rows) {
 		return fmt.Errorf("a replay of %d entries produces different rows", len(r.log))
 	}
 	return nil

@@ -29,7 +29,7 @@ func (r *run) undo() error {
 		first--
 	}
 	c := undoCluster{r, fsm.New(), map[token.Accessor]bool{}}
-	before, err := restore(r.before)
+	before, err := r.before.restore()
 	if err = cmp.Or(err, c.replayTo(first)); err != nil || first == 0 || before.ClusterVersion() < fsm.UndoVersion {
 		return err
 	}
@@ -71,7 +71,7 @@ func (c undoCluster) Propose(command fsm.Command) (none fsm.Result, err error) {
 	if err != nil {
 		return none, err
 	}
-	replica, err := restore(c.before)
+	replica, err := c.before.restore()
 	if err != nil {
 		return none, err
 	}
@@ -82,10 +82,10 @@ func (c undoCluster) Propose(command fsm.Command) (none fsm.Result, err error) {
 	if _, err := replica.Apply(c.index, c.log[c.index-1]); err != nil {
 		return none, err
 	}
-	if c.before, err = encodeRows(c.machine); err != nil {
+	if c.before, err = checkpointOf(c.machine); err != nil {
 		return none, err
 	}
-	if rows, err := encodeRows(replica); err != nil || !bytes.Equal(rows, c.before) {
+	if rows, err := encodeRows(replica); err != nil || !bytes.Equal(rows, c.before.rows) {
 		return none, errors.Join(fmt.Errorf("a restored replica has other rows after %T", command), err)
 	}
 	return results[0], c.machine.Check()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/snapshot/derived"
 )
 
 // undoMode tells what happens to an undo.
@@ -91,8 +92,10 @@ func (c busyCluster) Propose(command fsm.Command) (r fsm.Result, err error) {
 	}
 	c.play(c.IntN(3), pick(c.twins, c.later, c.later, spending))
 	if c.IntN(12) == 0 { // a restart from a snapshot
-		c.mistaken, err = c.mistaken.Freeze().Thaw()
+		running := derived.Capture(c.mistaken)
+		c.mistaken, err = running.Frozen.Thaw()
 		c.check(err)
+		c.check(running.Compare(c.mistaken))
 	}
 	isDead := func(t token.Record) bool { return !c.mistaken.Tokens().IsAlive(t.Hash, c.now) }
 	working := slices.DeleteFunc(slices.Clone(c.tokens), isDead)
