@@ -123,6 +123,9 @@ func (t *Table) setPlan(b *Budget, plan PlanID) {
 	}
 	if b.Plan != 0 {
 		t.planCustomers[b.Plan]--
+		if t.planCustomers[b.Plan] == 0 {
+			delete(t.planCustomers, b.Plan) // a restored table has no such entry
+		}
 	}
 	if b.Plan = plan; plan != 0 {
 		t.planCustomers[plan]++
