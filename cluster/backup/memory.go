@@ -10,8 +10,9 @@ import (
 
 // The work that takes memory from the node's account. A drill yields, because less trusted tokens can start it.
 var (
+	// The state of the snapshot, and a copy of the present one.
+	previewWork = memory.Work{Name: "a dry run of a restore", States: 2}
 	// The state of the snapshot or the archive.
-	previewWork        = memory.Work{Name: "a dry run of a restore", States: 1}
 	drillWork          = memory.Work{Name: "a drill", States: 1, Yields: true}
 	scheduledDrillWork = memory.Work{Name: "a scheduled drill", States: 1, Yields: true, EveryNode: true}
 	// The state of the snapshot, and the one that Raft installs.

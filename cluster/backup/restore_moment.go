@@ -243,7 +243,8 @@ func (svc *Service) previewMoment(ctx context.Context, ask fsm.ArchiveRestore) (
 	if err = cmp.Or(lacking, err); err != nil {
 		return report, err
 	}
-	if report, err = svc.preview(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()}); err == nil {
+	how := Installation{Force: true, SealKeys: r.archive.SealKeys()}
+	if report, err = svc.preview(ctx, m, how, mem.Reservation); err == nil {
 		report.Effects.Needs = needs
 		rewound.complete(&report)
 	}

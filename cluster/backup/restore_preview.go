@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -13,7 +14,7 @@ import (
 const previewListLimit = 10_000
 
 // Preview reports what Restore would do, and refuses the snapshots that Restore refuses. It changes
-// nothing. This node compares the snapshot with its own replica, while writes continue.
+// nothing. This node compares the snapshot with a copy of its replica, while writes continue.
 func (svc *Service) Preview(
 	ctx context.Context, body io.Reader, o fsm.RestoreOptions,
 ) (report fsm.RestoreReport, err error) {
@@ -41,11 +42,13 @@ func (svc *Service) Preview(
 		return report, err
 	}
 	svc.decideOnRevival(m, o)
-	return svc.preview(ctx, m, Installation{Force: o.Force, Rehearsal: o.Rehearsal})
+	return svc.preview(ctx, m, Installation{Force: o.Force, Rehearsal: o.Rehearsal}, mem)
 }
 
 // preview reports what Install would do.
-func (svc *Service) preview(ctx context.Context, m *fsm.Machine, how Installation) (report fsm.RestoreReport, err error) {
+func (svc *Service) preview(
+	ctx context.Context, m *fsm.Machine, how Installation, mem *memory.Reservation,
+) (report fsm.RestoreReport, err error) {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return report, err
 	}
@@ -54,19 +57,35 @@ func (svc *Service) preview(ctx context.Context, m *fsm.Machine, how Installatio
 	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}
-	svc.cfg.Replica.View(func(now *fsm.Machine) {
-		if err = svc.checkRestorable(m, now, how); err == nil {
-			report = m.MergeConfiguration(now)
-		}
-	})
-	if err != nil {
-		return report, fsm.Errorf(fsm.Invalid, "%v", err)
-	}
 	present, err := svc.cfg.Node.Freeze()
 	if err != nil {
 		return report, err
 	}
+	now, err := svc.thaw(present, mem)
+	if err != nil {
+		return report, err
+	}
+	if err := svc.checkRestorable(m, now, how); err != nil {
+		return report, fsm.Errorf(fsm.Invalid, "%v", err)
+	}
+	report = m.MergeConfiguration(now)
 	m.DescribeRestore(&report, present, token.InstantOf(svc.cfg.Now()), previewListLimit)
 	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
 	return report, nil
+}
+
+// thaw returns a private machine with the present state. A merge looks up every token and lease in it, and
+// writes would wait for that if it read the replica.
+func (svc *Service) thaw(present *fsm.Frozen, mem *memory.Reservation) (*fsm.Machine, error) {
+	var size int64
+	svc.cfg.Replica.View(func(now *fsm.Machine) { size = now.Memory().Used })
+	if err := mem.Reserve(size); err != nil {
+		return nil, err
+	}
+	now, err := present.Thaw()
+	if err != nil {
+		return nil, err
+	}
+	now.SetLayouts(svc.Layouts())
+	return now, nil
 }
