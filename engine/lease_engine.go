@@ -112,6 +112,8 @@ type Lease struct {
 	Increment time.Duration
 	// Attempt counts calls of Revoke for this lease, from 1.
 	Attempt int
+	// Inherited marks a lease of a restored copy's original that no request has revoked.
+	Inherited bool
 	// Internal is Secret.Internal as JSON; see Load.
 	Internal []byte
 	// Notices are added by a Revoke that has ended all access, but leaves something to an operator.
@@ -148,7 +150,7 @@ func OpenLease(row *lease.Lease, mountPath string, s Sealer) (*Lease, error) {
 	l := &Lease{
 		ID: namespace.NameOf(row.ID), Path: strings.TrimPrefix(row.Path(), mountPath), Issued: row.Issued,
 		Expires: row.Expires, Renewed: row.Renewed, TTL: row.TTL,
-		Attempt: int(row.Revocation.Attempts) + 1,
+		Attempt: int(row.Revocation.Attempts) + 1, Inherited: row.Inherited,
 	}
 	if len(row.Data) == 0 {
 		return l, nil

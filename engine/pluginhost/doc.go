@@ -17,7 +17,8 @@
 //
 //   - A call that may have reached a plugin is never sent again, and its caller's departure does not cancel it.
 //   - The owner commits a lease before it answers. A lease that no client gets is revoked.
-//   - The process of a mount that is gone only revokes leases, and runs only for that.
+//   - The process of a mount that is gone only revokes leases, and runs only for that. So does that of a
+//     secrets plugin in a restored copy.
 //   - Every stored value is encrypted. A deposed process can neither write nor go on reading.
 //   - While the catalog is empty, a Host has no process and makes no call.
 //

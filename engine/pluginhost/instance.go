@@ -49,7 +49,7 @@ type instance struct {
 func newInstance(s *supervisor, p *placement, binary plugin.Binary, epoch uint64) *instance {
 	in := &instance{
 		host: s.host, supervisor: s, epoch: epoch, started: *p, lastRollback: s.host.cfg.rollbackClock(),
-		storage: &fencedStorage{host: s.host, mount: s.uuid, epoch: epoch}, stopped: make(chan struct{}),
+		storage: &fencedStorage{host: s.host, mount: s.uuid, epoch: epoch, ofCopy: p.ofCopy}, stopped: make(chan struct{}),
 	}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
 	in.storage.ctx = in.ctx

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/storage"
 )
 
 // leaseData is what a plugin gets back when it renews or revokes a lease. It is stored encrypted.
@@ -32,6 +33,11 @@ func (d leaseData) into(rq plugin.Request) plugin.Request {
 	secret.Internal, secret.MaxTTL = d.Internal, d.MaxTTL
 	rq.Data, rq.Secret = d.Data, &secret
 	return rq
+}
+
+// isCheckOut reports whether the lease lends a shared account, as the libraries of the LDAP plugin do.
+func (d leaseData) isCheckOut() bool {
+	return storage.Field[string](d.Internal, "secret_type") == "checkout-creds"
 }
 
 // after returns the data that a renewal leaves, and whether that differs from d.

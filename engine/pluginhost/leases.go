@@ -95,6 +95,10 @@ func (e leaseEngine) Revoke(ctx context.Context, rq *engine.Request, l *engine.L
 	if err := l.Load(&data); err != nil {
 		return err
 	}
+	if l.Inherited && data.isCheckOut() {
+		return fmt.Errorf("%w: the check-in changes the password of an account that the original of this copy may "+
+			"have lent again; revoke the lease, or %s", engine.ErrNeedsOperator, engine.TakeoverAdvice)
+	}
 	_, err := e.host.callOnce(ctx, rq, leaseRequest(rq, l, plugin.Revoke, data))
 	// A plugin that misses the data usually crashes, which also fails the other calls of its mount. A single
 	// crash may have another cause.

@@ -22,7 +22,7 @@ type placement struct {
 	index    uint64
 	// rehearsal runs no process, like a standby. A plugin may rotate passwords as soon as it starts.
 	rehearsal bool
-	// ofCopy marks the mount of a secrets plugin in a restored copy, which runs no process for the same reason.
+	// ofCopy marks the mount of a secrets plugin in a restored copy, whose process only revokes for the same reason.
 	ofCopy bool
 	// inDeletedNamespace reports an enabled mount that a later log entry will disable.
 	inDeletedNamespace bool
@@ -67,20 +67,20 @@ func readPlacement(c Cluster, uuid, path string) (p placement) {
 func (p *placement) exists() bool { return p.mount.UUID != "" }
 
 // mayRun reports whether the cluster runs the process of the mount.
-func (p *placement) mayRun() bool { return p.primary && !p.rehearsal && !p.ofCopy }
+func (p *placement) mayRun() bool { return p.primary && !p.rehearsal }
 
 // isGone reports whether Grove has told an operator that the mount no longer exists.
 func (p *placement) isGone() bool { return !p.exists() || p.disabled || p.inDeletedNamespace }
 
 // onlyRevokes reports whether the process may do nothing but end leases, which needs no allowance.
-func (p *placement) onlyRevokes() bool { return p.disabled || p.notAllowed != nil }
+func (p *placement) onlyRevokes() bool { return p.disabled || p.ofCopy || p.notAllowed != nil }
 
 // drains reports whether the process must finish its calls, and no other one may start yet.
 func (p *placement) drains() bool { return p.owner.Drain != 0 || p.inDeletedNamespace }
 
 // needsSameProcess reports whether a process that was started for earlier suits p.
 func (p *placement) needsSameProcess(earlier *placement) bool {
-	sameRole := p.disabled == earlier.disabled && p.onlyRevokes() == earlier.onlyRevokes()
+	sameRole := p.disabled == earlier.disabled && p.ofCopy == earlier.ofCopy && p.onlyRevokes() == earlier.onlyRevokes()
 	samePlugin := p.unresolved == nil && p.registration.Ref == earlier.registration.Ref && p.generation == earlier.generation
 	return p.mayRun() && !p.drains() && sameRole && samePlugin &&
 		maps.Equal(p.mount.Tuning.Options, earlier.mount.Tuning.Options)
@@ -94,8 +94,8 @@ func (p *placement) refusalOf(c *Call) string {
 		return "it was disabled"
 	case p.rehearsal:
 		return "this cluster is a rehearsal, which runs no plugin: to take over, " + engine.TakeoverAdvice
-	case p.ofCopy:
-		return "this cluster is a restored copy, which runs no secrets plugin: to take over, " + engine.TakeoverAdvice
+	case p.ofCopy && !revokes:
+		return "this cluster is a restored copy, whose secrets plugins only revoke leases: to take over, " + engine.TakeoverAdvice
 	case p.notAllowed != nil && !revokes:
 		return p.notAllowed.Error()
 	case p.unresolved != nil:

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -21,6 +22,9 @@ type fencedStorage struct {
 	ctx   context.Context // of the instance
 	mount string          // UUID
 	epoch uint64
+	// ofCopy refuses new entries of the write-ahead log. A plugin writes one before it changes a password, so
+	// that also stops a timer which has started without the call Initialize. A revocation may write other keys.
+	ofCopy bool
 
 	written atomic.Uint64 // the highest log index among the writes
 	// inDoubt reports a write that may still commit. Only a new epoch rules that out.
@@ -34,6 +38,8 @@ const (
 	keyPrefix = "data/"
 	// emptySegment stands for the empty segments that Vault's storage allows and Grove's does not.
 	emptySegment = "\x00"
+	// walPrefix is the folder in which the SDK of plugins keeps their write-ahead log.
+	walPrefix = "wal/"
 )
 
 // storedKey returns the key of the mount's storage for that of a plugin.
@@ -113,6 +119,9 @@ func (s *fencedStorage) List(ctx context.Context, prefix, after string, limit in
 }
 
 func (s *fencedStorage) Put(ctx context.Context, key string, value []byte) (err error) {
+	if s.ofCopy && strings.HasPrefix(key, walPrefix) {
+		return engine.ErrCopy
+	}
 	if key, err = storedKey(key); err != nil {
 		return err
 	}

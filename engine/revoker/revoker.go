@@ -225,13 +225,10 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 			err = fmt.Errorf("the engine of %s panicked: %v", namespace.NameOf(r.Mount.Path), p)
 		}
 	}()
-	var precedesRehearsal, isCopy bool
-	s.View(func(m *fsm.Machine) { precedesRehearsal, isCopy = m.PrecedesRehearsal(r.Issued), m.View().IsCopy() })
-	switch {
-	case precedesRehearsal:
+	var precedesRehearsal bool
+	s.View(func(m *fsm.Machine) { precedesRehearsal = m.PrecedesRehearsal(r.Issued) })
+	if precedesRehearsal {
 		return engine.ErrRehearsal
-	case isCopy && r.Inherited && r.Revocation.Forced: // the failure forgets the lease
-		return engine.ErrCopy
 	}
 	e := w.cfg.Engines[r.Mount.Type]
 	if e == nil {

@@ -1,6 +1,9 @@
 package lease
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -22,6 +25,17 @@ func (l *Lease) holdIfInherited(at token.Instant) {
 	if r := &l.Revocation; l.Inherited && !r.Forced && !r.Parked && at < l.LatestEnd() {
 		r.Parked, r.Next, r.Attempts, r.Error = true, l.LatestEnd(), 0, ""
 	}
+}
+
+// IsBelow reports whether the token was issued at path or below it.
+func (h *Holder) IsBelow(path string) bool {
+	mayMatch := strings.Contains(string(h.Trail), path) // spares most rows the unpacking
+	return mayMatch && strings.HasPrefix(h.Trail.Unpack().Last().Path+"/", path+"/")
+}
+
+// BelongsTo reports whether the token had one of the entities. Their IDs have a fixed length.
+func (h *Holder) BelongsTo(entities []string) bool {
+	return slices.ContainsFunc(entities, func(id string) bool { return strings.Contains(h.Entities, id) })
 }
 
 // inheritedKey returns the row's key in the index of the inherited rows.

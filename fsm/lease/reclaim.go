@@ -2,6 +2,7 @@ package lease
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -93,6 +94,9 @@ func (t *Table) continuePrefixRevocation(at token.Instant, limit int) (seen int)
 			return false
 		}
 		if l.Seq <= c.Seq {
+			if c.Releases {
+				l = t.Release(l, at)
+			}
 			t.revokeUnlessIntended(l, at, c.Forced)
 		}
 		c.After = id
@@ -115,6 +119,8 @@ type PrefixRevocation struct {
 	Seq    uint64 `cbor:"2,keyasint"`
 	Forced bool   `cbor:"3,keyasint,omitempty"`
 	After  string `cbor:"4,keyasint,omitempty"`
+	// Releases makes the inherited rows ordinary ones, since cluster version 11.
+	Releases bool `cbor:"5,keyasint,omitempty"`
 }
 
 func (c *PrefixRevocation) covers(l *Lease) bool {
@@ -124,9 +130,12 @@ func (c *PrefixRevocation) covers(l *Lease) bool {
 // RevokePrefix revokes all rows whose ID starts with prefix. If forced, each row, including those
 // in the queue, gets one more attempt and is then deleted.
 func (t *Table) RevokePrefix(prefix string, forced bool) {
-	if hasPrefix(t.rows, prefix) {
-		t.prefixRevocations = append(t.prefixRevocations[:len(t.prefixRevocations):len(t.prefixRevocations)],
-			PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced})
+	t.addPrefixRevocation(PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced})
+}
+
+func (t *Table) addPrefixRevocation(c PrefixRevocation) {
+	if hasPrefix(t.rows, c.Prefix) {
+		t.prefixRevocations = append(slices.Clip(t.prefixRevocations), c)
 	}
 }
 
@@ -135,11 +144,19 @@ func (t *Table) RevokePrefix(prefix string, forced bool) {
 // repeats its request would add work faster than Reclaim completes it. A revocation in progress
 // always stays, so that it finishes.
 func (t *Table) RevokePrefixOnce(prefix string, forced bool) {
+	t.addPrefixRevocationOnce(PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced})
+}
+
+// ReleasePrefix is RevokePrefixOnce with a Release of each row.
+func (t *Table) ReleasePrefix(prefix string, forced bool) {
+	t.addPrefixRevocationOnce(PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced, Releases: true})
+}
+
+func (t *Table) addPrefixRevocationOnce(next PrefixRevocation) {
 	covers := func(wide, narrow *PrefixRevocation) bool {
 		return strings.HasPrefix(narrow.Prefix, wide.Prefix) && wide.Seq >= narrow.Seq &&
-			(wide.Forced || !narrow.Forced)
+			(wide.Forced || !narrow.Forced) && (wide.Releases || !narrow.Releases)
 	}
-	next := PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced}
 	var kept []PrefixRevocation
 	for i := range t.prefixRevocations {
 		c := &t.prefixRevocations[i]
@@ -151,5 +168,5 @@ func (t *Table) RevokePrefixOnce(prefix string, forced bool) {
 		}
 	}
 	t.prefixRevocations = kept
-	t.RevokePrefix(prefix, forced)
+	t.addPrefixRevocation(next)
 }

@@ -41,8 +41,8 @@ func leavesCopy(rq *request.Context, c *fsm.RestoreReport) bool {
 	return (c.Copy || becomesCopy) && !rq.Fields.Boolean(takeOverField)
 }
 
-const copyWarning = "THIS IS A COPY of another cluster, so it rotates no restored password, runs no secrets plugin, " +
-	"and ends restored leases in other systems only at their maximum TTL, and those of plugins never. " +
+const copyWarning = "THIS IS A COPY of another cluster, so it rotates no restored password, serves no secrets plugin, " +
+	"and ends restored leases in other systems only at their maximum TTL. " +
 	"To replace that cluster, " + engine.TakeoverAdvice
 
 func warnOfCopy(rq *request.Context) { rq.Warn("%s", copyWarning) }

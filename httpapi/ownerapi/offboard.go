@@ -28,6 +28,7 @@ func decodeOffboard(rq *request.Context) (c *fsm.Offboard, targets fsm.Revocatio
 	var e identity.Entity
 	var stored bool
 	rq.Scope().View(func(v fsm.ScopeView) { e, stored = v.Identities().OfToken(c.Entity.String()) })
+	targets.Entities = append(e.Merged.Strings(), c.Entity.String())
 	switch {
 	case stored && e.ID != c.Entity:
 		err = apierror.BadRequest("the entity was merged into %s: offboard that one", e.ID)

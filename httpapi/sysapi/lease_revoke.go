@@ -93,9 +93,6 @@ func revokeForce(rq *request.Context, prefix string) (*wire.Response, error) {
 		if _, waits := findRevocation(rq.Scope(), prefix); waits {
 			retryAside(rq, []string{prefix}, true, &r)
 		}
-		if rq.Node.IsCopy() {
-			rq.Warn("this cluster is a copy, so it forgets inherited leases, and leaves their resources to the original")
-		}
 	}
 	return showRevokedPrefix(rq, &r, err)
 }

@@ -61,12 +61,12 @@ func TestCopyActsOnRequest(t *testing.T) {
 	harness.Await(t, "the rotation of the copy's own role", func() bool { return !logsIn(first) })
 }
 
-func TestCopyForgetsLeasesWithoutCallingTheirWebhooks(t *testing.T) {
+func TestCopyCallsWebhooksInAForcedRevocation(t *testing.T) {
 	t.Parallel()
 	production := newTestCluster(t, 1)
 	holder := production.createToken(rootID)
 	id := production.register(holder, "", "inherited")
-	for name, forget := range map[string]func(*testCluster){
+	for name, force := range map[string]func(*testCluster){
 		"a live lease": func(w *testCluster) { w.do(rootID, "POST", "sys/leases/revoke-force/hook", nil) },
 		"a held revocation": func(w *testCluster) {
 			w.do(rootID, "DELETE", "sys/mounts/hook", nil)
@@ -79,13 +79,14 @@ func TestCopyForgetsLeasesWithoutCallingTheirWebhooks(t *testing.T) {
 	} {
 		w := newTestCluster(t, 1)
 		w.restoreFrom(production, fsm.RestoreOptions{})
-		forget(w)
-		harness.Await(t, "the copy forgets "+name, func() (gone bool) {
+		production.receiver.got = nil
+		force(w)
+		harness.Await(t, "the end of "+name, func() (gone bool) {
 			w.Leader().View(func(m *fsm.Machine) { gone = m.Leases().Empty() })
 			return gone
 		})
-		if got := production.delivered(); len(got) > 0 {
-			t.Errorf("%s: got the calls %q, want none", name, got)
+		if got := production.delivered(); !slices.Equal(got, []string{"inherited"}) {
+			t.Errorf("%s: got the calls %q, want one", name, got)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func newOperatorTakeOver(env *process.Env) *cobra.Command {
 		})
 	c.Long = "State that the cluster whose snapshot or archive was restored here has stopped for good. " +
 		"This cluster then drops the database users of the restored leases that have ended, rotates the static roles, " +
-		"sends notices and runs secrets plugins. The command also ends a rehearsal."
+		"sends notices and serves secrets plugins. The command also ends a rehearsal."
 	yes.register(c)
 	return c
 }

@@ -32,11 +32,10 @@ type Hooks struct {
 	CountCostlyTokens []func(*Machine) int
 
 	RevokingToken   []func(*Machine, forest.Ref) // a live token that a request names
+	RevokingAlone   []func(*Machine, forest.Ref) // the same, if its children stay
 	RevokingUnknown []func(*Machine, Target)
 	RevokingMatches []func(*Machine, RecentRevocation)           // the tokens of a path or a filter
 	RevokingPrefix  []func(m *Machine, path string, forced bool) // all that was issued at path
-	// RevokingTokens runs before any other revocation of tokens that a request asks for, and its result after it.
-	RevokingTokens []func(*Machine) (done func())
 	// NotedRequest runs before a request that has a RequestNote. The function that it returns is
 	// called if the request succeeds.
 	NotedRequest []func(*Machine, *ForRequest) (applied func())

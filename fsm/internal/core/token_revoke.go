@@ -49,18 +49,13 @@ func (m *Machine) RevokeTree(ref forest.Ref, cause string) {
 	m.Tokens.EndTree(ref, EventTokenRevoked, cause)
 }
 
-// BeginRevocation precedes a revocation of tokens that a request asks for, and that RevokeTree does not carry
-// out. The caller calls done after it.
-func (m *Machine) BeginRevocation() (done func()) {
-	var ends []func()
-	for _, hook := range m.Hooks.RevokingTokens {
-		ends = append(ends, hook(m))
+// RevokeAlone revokes a live token that a request names, and makes its children orphans; see Tokens.CheckOrphaning.
+func (m *Machine) RevokeAlone(ref forest.Ref) {
+	for _, hook := range m.Hooks.RevokingAlone {
+		hook(m, ref)
 	}
-	return func() {
-		for _, end := range ends {
-			end()
-		}
-	}
+	m.Meta.Events.AddToken(EventTokenRevoked, CauseOrphan, m.Tokens.Forest.Token(ref))
+	m.Tokens.RevokeOrphan(ref)
 }
 
 // RecordSelfRevocation records in the log that a client has asked to revoke its own key, and that
@@ -107,9 +102,7 @@ func (c *RevokeOrphan) Apply(m *Machine, x *ApplyContext) Result {
 	if r, ok := m.Tokens.CheckOrphaning(ref); !ok {
 		return r
 	}
-	defer m.BeginRevocation()()
-	m.Meta.Events.AddToken(EventTokenRevoked, CauseOrphan, m.Tokens.Forest.Token(ref))
-	m.Tokens.RevokeOrphan(ref)
+	m.RevokeAlone(ref)
 	return Result{Count: 1}
 }
 
@@ -160,7 +153,6 @@ func (m *Machine) revokePrefix(prefix string, forced bool) Result {
 	if path == "" {
 		return Refuse(Invalid, refusal.EmptyPrefix)
 	}
-	defer m.BeginRevocation()()
 	for _, hook := range m.Hooks.RevokingPrefix {
 		hook(m, path, forced)
 	}

@@ -102,8 +102,7 @@ routes:
     summary: Revokes as `revoke-prefix` does, but gives up on resources that cannot be removed.
     description: Grove tries each removal once, including those that were already waiting, and
       forgets those that fail. Use it when a database is gone for good. The resources then stay
-      unless you remove them. A [copy](../backups.md#a-copy-of-another-cluster) forgets its inherited
-      leases without an attempt.
+      unless you remove them.
     parameters:
       sync: (compat) It has no effect.
 

@@ -83,7 +83,7 @@ func checkRevocations(f *facts) (found []diagnosis.Finding) {
 			Problem: fmt.Sprintf("This cluster is a restored copy of another one (%d revocations are held for that).",
 				f.metrics.Revocations.Held),
 			Consequence: "Restored database users stay until their maximum TTL. It rotates no restored password, " +
-				"sends no notice and runs no secrets plugin.",
+				"sends no notice and serves no secrets plugin.",
 			Advice:   "If this cluster must replace the original, stop that for good, and take over.",
 			Commands: []string{takeOver},
 		})

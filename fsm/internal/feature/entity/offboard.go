@@ -3,16 +3,13 @@ package entity
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
-	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/internal/unicode15"
-	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -48,38 +45,23 @@ func (c *Offboard) Preselection() core.PreselectionRequest {
 }
 
 func (c *Offboard) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	defer m.BeginRevocation()()
 	id, e, stored := x.ResolveOwner(m, c.Entity)
 	if e.ID != id && (stored || c.Disable) { // the caller's policies name the ID before a merge
 		return core.Refuse(core.Invalid, refusal.EntityNotFound, c.Entity)
 	}
 	revocation := search.RevokeByFilter{Filter: OwnerFilter(id), Expect: c.Expect, Dialect: m.FilterDialect()}
-	r := revocation.Revoke(m, x, func(*filter.Filter) bool {
+	r := revocation.Revoke(m, x, append(e.Merged.Strings(), id.String()), func(*filter.Filter) bool {
 		m.RecordOffboarding(id, &e)
 		return false
 	})
 	if r.Code != 0 {
 		return r
 	}
-	releaseLeasesOf(m, id)
 	if c.Disable && !e.Disabled {
 		// This cannot be refused: the entity exists, and only its flag changes.
 		new(PutEntity{Change: identity.EntityChange{ID: id, Disabled: new(true)}}).Apply(m, x)
 	}
 	return r
-}
-
-// releaseLeasesOf releases the inherited leases of an entity, and of those that were merged into it.
-func releaseLeasesOf(m *core.Machine, id identity.ID) {
-	leases.Of(m).ReleaseIf(func(l *lease.Lease) bool {
-		if !m.Namespaces.Reach().Owns(l.ID) {
-			return false
-		}
-		return slices.ContainsFunc(strings.Fields(l.Holder.Entities), func(holder string) bool {
-			e, stored := m.Identities().OfToken(holder)
-			return holder == id.String() || (stored && e.ID == id)
-		})
-	})
 }
 
 func (c *Offboard) GoingBack(*core.Machine) core.Outcome {

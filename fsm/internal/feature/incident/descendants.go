@@ -94,7 +94,7 @@ func FindDescendants(f *core.Frozen, q Query) *Descendants {
 		s.holders[h.Token] = 0
 	}
 	s.findTokens(f)
-	s.findLeases()
+	s.findLeases(f)
 	s.findCertificates(f)
 	for mt, store := range f.Mounts {
 		s.findSecretIDs(&mt, store)
@@ -166,13 +166,23 @@ func (s *search) findTokens(f *core.Frozen) {
 	}
 }
 
-// findLeases omits the leases of certificates. A lease stores no origin, because it never outlives its token.
-func (s *search) findLeases() {
+// findLeases omits the leases of certificates. A lease stores no origin, because it never outlives its token. Only the
+// resource of an inherited one does, so that counts until it is released, which a rehearsal never does.
+func (s *search) findLeases(f *core.Frozen) {
+	releases := !f.LastRestore().Rehearsal
 	s.leases.Walk("", "", func(l *lease.Lease) bool {
-		if holder := s.holders[l.Owner]; holder != 0 && l.Certificate == nil && s.leases.Holds(l, s.Now) {
-			own := stepOf(l)
-			s.consider(Credential{Kind: own.Kind, Name: l.ID, Expires: l.Expires, Trail: s.tokens.Trail(holder).Then(own)}, holder)
+		holder, awaitsRelease := s.holders[l.Owner], l.Inherited && releases
+		var trail token.Trail
+		switch {
+		case holder != 0 && l.Certificate == nil && (awaitsRelease || s.leases.Holds(l, s.Now)):
+			trail = s.tokens.Trail(holder)
+		case awaitsRelease && l.Holder.Trail != "":
+			trail = l.Holder.Trail.Unpack()
+		default:
+			return true
 		}
+		own := stepOf(l)
+		s.consider(Credential{Kind: own.Kind, Name: l.ID, Expires: l.Expires, Trail: trail.Then(own)}, holder)
 		return true
 	})
 }

@@ -123,7 +123,6 @@ func (c *EndCredentials) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	if in.EndedAt == 0 || c.size() > endingStep {
 		return core.Refuse(core.Invalid, refusal.InvalidEndingStep, endingStep)
 	}
-	defer m.BeginRevocation()()
 	for _, key := range c.Locks {
 		in.liftLock(m, ordered.At(m.Tokens.HolderLocks.ByToken, string(key)))
 	}
@@ -139,7 +138,7 @@ func (c *EndCredentials) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 		}
 	}
 	for _, id := range c.Leases {
-		if l, ok := leases.Of(m).Table.Row(id); ok && l.State == lease.Active {
+		if l, ok := leases.Of(m).Table.Row(id); ok && (l.State == lease.Active || l.Inherited) {
 			leases.Of(m).RevokeOnRequest(l)
 		}
 	}
@@ -148,23 +147,10 @@ func (c *EndCredentials) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 			m.Mounts.SetStorage(e.Mount, s.Delete(e.Key).Delete(e.IndexKey))
 		}
 	}
-	if in.Unfinished && c.size() == 0 {
-		leases.Of(m).ReleaseIf(in.coversInherited)
-	}
 	if in.Unfinished = in.Unfinished && c.size() > 0; in.Ended.Total() == 0 {
 		in.Ended = c.Found
 	}
 	return Of(m).put(m, in)
-}
-
-// coversInherited reports whether the incident covers an inherited lease. The search omits those that have
-// ended, although a copy still holds back their revocations.
-func (in *Incident) coversInherited(l *lease.Lease) bool {
-	if l.Holder.Trail == "" {
-		return false
-	}
-	holder := l.Holder.Trail.Unpack()
-	return in.Source.Covers(holder) || in.Source.Covers(holder.Then(stepOf(l)))
 }
 
 // liftsLock reports whether an ending lifts a holder's lock on the token with a trail. An ending gives no access
@@ -218,8 +204,7 @@ func (in *Incident) endToken(m *core.Machine, ref forest.Ref) {
 	}
 	if t.HasChildren() && !coversTree(&in.Source, trail) {
 		if _, ok := m.Tokens.CheckOrphaning(ref); ok {
-			m.Meta.Events.AddToken(core.EventTokenRevoked, core.CauseOrphan, t)
-			m.Tokens.RevokeOrphan(ref)
+			m.RevokeAlone(ref)
 			return
 		}
 	}

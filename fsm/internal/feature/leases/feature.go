@@ -53,16 +53,14 @@ var Feature = core.Feature{
 			return CertificatesOf(m).Table.TokenCount()
 		})
 		h.RevokingPrefix = append(h.RevokingPrefix, func(m *core.Machine, path string, forced bool) {
-			if !forced {
-				Of(m).releaseBelow(path)
-			}
+			Of(m).releaseBelow(path, forced)
 			Of(m).revokeBelow(path, forced)
 			CertificatesOf(m).revokeBelow(path)
 		})
 		h.VersionRaised = append(h.VersionRaised, upgradeRehearsal)
 		h.RevokingToken = append(h.RevokingToken, releaseTree)
 		h.RevokingUnknown = append(h.RevokingUnknown, releaseEndedToken)
-		h.RevokingTokens = append(h.RevokingTokens, releaseRevoked)
+		h.RevokingAlone = append(h.RevokingAlone, releaseAlone)
 		h.MountLeft = append(h.MountLeft, leaveMount)
 		h.MountLeft = append(h.MountLeft, core.MovingQuotas(moveQuotas))
 		h.DeathsApplied = append(h.DeathsApplied, restore.With(keepLeaseEnds))

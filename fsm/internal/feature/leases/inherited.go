@@ -1,6 +1,7 @@
 package leases
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ import (
 // A copy of another cluster inherits the leases of that cluster, which may go on renewing them. However such a
 // lease ends, its revocation waits for lease.Lease.LatestEnd. Only a takeover, or a request whose purpose is a
 // revocation, releases it earlier. The disabling of a mount is no such request, because operators disable mounts
-// to keep a copy away from production. Neither is a forced revocation, whose purpose is to forget leases.
+// to keep a copy away from production.
 
 // TakeOver states that no other cluster acts on what this one has restored. It also ends a rehearsal.
 type TakeOver struct {
@@ -105,32 +106,58 @@ func (ls *Leases) RevokeOnRequest(l *lease.Lease) {
 	ls.Table.RetryNow(l, ls.meta.At, false)
 }
 
-// ReleaseIf releases the inherited leases that a request selects, also those whose token has ended.
-func (ls *Leases) ReleaseIf(selects func(*lease.Lease) bool) {
+// ReleaseByHolder releases the inherited leases whose tokens a request selects, also those whose token has ended.
+func (ls *Leases) ReleaseByHolder(selects func(*lease.Holder) bool) {
 	if !ls.mayRelease() {
 		return
 	}
-	ls.Table.WalkInherited(func(l *lease.Lease) bool {
-		if selects(l) {
+	reach := ls.machine.Namespaces.Reach()
+	ls.Table.Walk("", "", func(l *lease.Lease) bool { // faster than WalkInherited, which looks up each row
+		if l.Inherited && selects(&l.Holder) && reach.Owns(l.ID) {
 			ls.release(l)
 		}
 		return true
 	})
 }
 
+// ReleaseOf releases the leases of the live tokens that a request revokes.
+func (ls *Leases) ReleaseOf(tokens iter.Seq[forest.Ref]) {
+	if !ls.mayRelease() {
+		return
+	}
+	for ref := range tokens {
+		ls.Table.WalkInheritedOf(ls.tokens.Forest.Token(ref).Hash(), ls.release)
+	}
+}
+
 // releaseBelow releases the leases below path, the lease with the ID path, and those of the tokens that were
 // issued at path or below it.
-func (ls *Leases) releaseBelow(path string) {
+func (ls *Leases) releaseBelow(path string, forced bool) {
 	if !ls.mayRelease() {
 		return
 	}
 	if l, ok := ls.Table.Row(path); ok {
 		ls.Table.Release(l, ls.meta.At)
 	}
-	ls.Table.Walk(path+"/", "", ls.release)
-	ls.ReleaseIf(func(l *lease.Lease) bool {
-		return l.Holder.Trail != "" && strings.HasPrefix(l.Holder.Trail.Unpack().Last().Path+"/", path+"/")
-	})
+	ls.Table.ReleasePrefix(path+"/", forced)
+	ls.ReleaseOf(treesBelow(ls.tokens.Forest.LiveView(ls.meta.At), path).All)
+	ls.ReleaseByHolder(func(h *lease.Holder) bool { return h.IsBelow(path) })
+}
+
+// treesBelow returns the tokens that were issued at path or below it, with their descendants.
+func treesBelow(tokens *forest.LiveView, path string) *forest.Revocation {
+	trees := tokens.NewRevocation(0)
+	for source, refs := range tokens.Paths(path) {
+		if core.IsAtOrBelow(source, path) {
+			for ref := range refs {
+				trees.Add(ref)
+			}
+		}
+	}
+	if trees.Len() > 0 { // it reads all tokens
+		trees.AddDescendants()
+	}
+	return trees
 }
 
 // releaseEndedToken releases the leases of a token that a request names by its value, and that has ended.
@@ -163,28 +190,8 @@ func releaseTree(m *core.Machine, top forest.Ref) {
 	m.Tokens.Forest.Token(top).VisitDescendants(new(math.MaxInt), visit)
 }
 
-// releaseRevoked releases the leases of the tokens that die between its call and that of its result.
-func releaseRevoked(m *core.Machine) (done func()) {
-	ls := Of(m)
-	var living []token.Hash
-	if ls.mayRelease() {
-		var previous token.Hash
-		ls.Table.WalkInherited(func(l *lease.Lease) bool {
-			if l.Owner != previous && m.Tokens.IsAlive(l.Owner, m.Meta.At) {
-				living = append(living, l.Owner)
-			}
-			previous = l.Owner
-			return true
-		})
-	}
-	return func() {
-		for _, owner := range living {
-			if !m.Tokens.IsAlive(owner, m.Meta.At) {
-				ls.Table.WalkInheritedOf(owner, ls.release)
-			}
-		}
-	}
-}
+// releaseAlone releases the leases of a token, but not those of its descendants.
+func releaseAlone(m *core.Machine, ref forest.Ref) { Of(m).ReleaseOf(slices.Values([]forest.Ref{ref})) }
 
 // endedAtOrigin reports whether a later snapshot of another cluster shows that an inherited lease, which it
 // lacks, has been revoked there.

@@ -1,6 +1,7 @@
 package leases_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -9,9 +10,11 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -93,6 +96,8 @@ func TestCopyRevokesOnRequest(t *testing.T) {
 	for name, request := range map[string]func(*original) core.Command{
 		"lease":           func(b *original) core.Command { return &leases.RevokeLease{ID: b.lease} },
 		"prefix of lease": func(b *original) core.Command { return &core.RevokePrefix{Prefix: "db/creds"} },
+		"force":           func(b *original) core.Command { return &core.RevokeForce{Prefix: "db"} },
+		"force of token":  func(b *original) core.Command { return &core.RevokeForce{Prefix: "auth/ci"} },
 		"parent":          func(b *original) core.Command { return &core.RevokeToken{Target: core.Target{Token: b.parent}} },
 		"orphaning":       func(b *original) core.Command { return &core.RevokeOrphan{Target: core.Target{Token: b.child}} },
 		"prefix of token": func(b *original) core.Command { return &core.RevokePrefix{Prefix: "auth/ci"} },
@@ -160,6 +165,70 @@ func TestCopyRevokesTheLeasesOfEndedTokensOnRequest(t *testing.T) {
 				b.Check()
 			})
 		}
+	}
+}
+
+func TestCopyCountsTheInheritedLeasesThatARequestEnds(t *testing.T) {
+	for name, c := range map[string]struct{ tokenTTL, age time.Duration }{
+		"live":          {3 * time.Hour, time.Minute},
+		"expired lease": {3 * time.Hour, 61 * time.Minute},
+		"expired token": {time.Minute, 2 * time.Minute},
+	} {
+		for rehearsal, want := range map[bool]uint64{false: 1, true: 0} {
+			t.Run(fmt.Sprint(name, "/rehearsal=", rehearsal), func(t *testing.T) {
+				b := &original{Fixture: fsmtest.NewCurrentFixture(t)}
+				claim := b.EntityLogin(b.EnableAuthMount("up"), "amy")
+				claim.Transact.Login.Token.TTL = 3 * time.Hour
+				login, amy := b.MustApply(claim).Token.Hash, claim.Claim.Entity
+				b.child = b.CreateToken(login, func(r *token.Record) { r.TTL, r.Path = c.tokenTTL, "auth/token/create/job" })
+				b.IssueLease(b.EnableLeaseMount("db/"), b.child, "creds/1", "")
+				b.becomeCopy()
+				b.M.Restores.Last.Rehearsal = rehearsal
+				b.pass(c.age)
+				if name == "live" {
+					want = 1
+				}
+
+				for _, targets := range []search.RevocationTargets{
+					{Prefixes: []string{"db"}}, {Prefixes: []string{"auth/token/create"}},
+					{Filter: fsmtest.MustParseFilter(t, entity.OwnerFilter(amy)), Entities: []string{amy.String()}},
+				} {
+					if got, err := search.New(b.M.Freeze(), b.At).Preview(targets, b.Root); err != nil || got.Leases["db/"] != want {
+						t.Errorf("the dry run of %+v: got the leases %v and %v, want %d", targets, got.Leases, err, want)
+					}
+				}
+				before := b.Clone()
+				if got, err := new(b.MustApply(&entity.Offboard{Entity: amy})).RevocationReport(); err != nil || got.Leases["db/"] != want {
+					t.Errorf("the offboarding: got the leases %v and %v, want %d", got.Leases, err, want)
+				}
+				b.M = before
+				b.endIncident(token.Source{Owners: []string{amy.String()}})
+				if in, _ := incident.Of(b.M).Get("i"); in.Ended.Leases != want {
+					t.Errorf("the incident has ended %d leases, want %d", in.Ended.Leases, want)
+				}
+			})
+		}
+	}
+}
+
+func TestCopyReleasesALargePrefixInSteps(t *testing.T) {
+	b := newOriginal(t, 3*time.Hour)
+	b.IssueLeases(b.db, b.child, fsmtest.Numbered("creds/many/", 3*leases.LeaseStep)...)
+	b.becomeCopy()
+	countInherited := func() (n int) {
+		leases.Of(b.M).Table.WalkInherited(func(*lease.Lease) bool { n++; return true })
+		return n
+	}
+	b.MustApply(&core.RevokePrefix{Prefix: "db/creds/many"})
+	if got, want := countInherited(), 2*leases.LeaseStep; got < want {
+		t.Errorf("one entry leaves %d inherited leases, want at least %d", got, want)
+	}
+	b.SnapshotAndRestore()
+	for leases.Of(b.M).ReclaimPending() {
+		b.MustApply(&core.Tick{})
+	}
+	if got, held := countInherited(), leases.Of(b.M).Table.RevocationCounts().Held; got != 1 || held != 0 {
+		t.Errorf("got %d inherited leases and %d held revocations, want only the lease outside of the prefix", got, held)
 	}
 }
 

@@ -262,6 +262,9 @@ func (c *RetryRevocation) Apply(m *core.Machine, x *core.ApplyContext) core.Resu
 	if !ok || l.State != lease.Revoking {
 		return core.Refuse(core.NotFound, refusal.RevocationNotFound, c.ID)
 	}
+	if c.Forced && Of(m).mayRelease() {
+		l = Of(m).Table.Release(l, m.Meta.At)
+	}
 	Of(m).Table.RetryNow(l, m.Meta.At, c.Forced)
 	return core.Result{Count: 1}
 }

@@ -1,6 +1,8 @@
 package search
 
 import (
+	"cmp"
+
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -94,20 +96,27 @@ func boundedCounts(names []forest.NameCount) map[string]uint64 {
 	return counts
 }
 
-// countLeases counts the live leases that are targets or belong to a revoked token.
+// countLeases counts the leases that a revocation ends: the live ones that are targets or belong to a revoked token, and
+// in a copy also the inherited ones that have ended but kept their resources.
 func (s *Search) countLeases(revoked *forest.Revocation, targets *RevocationTargets) map[string]uint64 {
 	counts, paths, byOwner := map[string]uint64{}, map[string]string{}, map[token.Hash][]*lease.Lease{}
+	for _, mt := range ordered.All(s.mounts) {
+		paths[mt.UUID] = mt.Path
+	}
+	count := func(l *lease.Lease) { counts[cmp.Or(paths[l.Mount], l.Path()+"/")]++ } // its mount may be disabled
 	isTarget := func(l *lease.Lease) bool { return l.ID == targets.Lease || targets.coversPath(l.ID) }
+	isReleased := func(l *lease.Lease) bool { return l.Inherited && s.releases }
 	anyTarget := false
 	s.leases.Walk("", "", func(l *lease.Lease) bool {
-		byOwner[l.Owner], anyTarget = append(byOwner[l.Owner], l), anyTarget || isTarget(l)
+		if isReleased(l) && (isTarget(l) || targets.coversHolder(&l.Holder)) && s.within.admits(l.ID) {
+			count(l)
+		} else {
+			byOwner[l.Owner], anyTarget = append(byOwner[l.Owner], l), anyTarget || isTarget(l)
+		}
 		return true
 	})
 	if len(byOwner) == 0 {
 		return counts
-	}
-	for _, mt := range ordered.All(s.mounts) {
-		paths[mt.UUID] = mt.Path
 	}
 	candidates := revoked.All
 	if anyTarget {
@@ -123,8 +132,8 @@ func (s *Search) countLeases(revoked *forest.Revocation, targets *RevocationTarg
 	}
 	for ref := range candidates {
 		for _, l := range byOwner[s.View.Hash(ref)] {
-			if (revoked.Has(ref) || isTarget(l)) && s.leases.Holds(l, s.Env.Now) {
-				counts[paths[l.Mount]]++
+			if (revoked.Has(ref) || isTarget(l)) && (isReleased(l) || s.leases.Holds(l, s.Env.Now)) {
+				count(l)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -39,13 +40,14 @@ func (c *RevokeByFilter) Preselection() core.PreselectionRequest {
 }
 
 func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	return c.Revoke(m, x, m.RevokeBatchMatches)
+	return c.Revoke(m, x, nil, m.RevokeBatchMatches)
 }
 
 // Revoke is Apply with the function that ends the batch tokens, which runs only on success. Its result
-// becomes RevocationReport.FiltersMerged.
-func (c *RevokeByFilter) Revoke(m *core.Machine, x *core.ApplyContext, endBatchTokens func(*filter.Filter) bool) core.Result {
-	defer m.BeginRevocation()()
+// becomes RevocationReport.FiltersMerged. For entities, see RevocationTargets.
+func (c *RevokeByFilter) Revoke(
+	m *core.Machine, x *core.ApplyContext, entities []string, endBatchTokens func(*filter.Filter) bool,
+) core.Result {
 	if c.Dialect > m.FilterDialect() {
 		return core.Refuse(core.Invalid, refusal.FilterDialectUnsupported, core.DialectVersion)
 	}
@@ -66,8 +68,12 @@ func (c *RevokeByFilter) Revoke(m *core.Machine, x *core.ApplyContext, endBatchT
 	report := s.reportTokens(revoked)
 	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.Caller), leases.Of(m).TooManyToReport()
 	if !report.LeasesUncounted {
-		report.Leases = s.countLeases(revoked, &RevocationTargets{})
+		report.Leases = s.countLeases(revoked, &RevocationTargets{Entities: entities})
 		report.Certificates = s.countCertificates(revoked, &RevocationTargets{})
+	}
+	leases.Of(m).ReleaseOf(revoked.All)
+	if len(entities) > 0 {
+		leases.Of(m).ReleaseByHolder(func(h *lease.Holder) bool { return h.BelongsTo(entities) })
 	}
 	m.Tokens.Forest.SetRevocations().Add(revoked)
 	report.FiltersMerged = endBatchTokens(f)

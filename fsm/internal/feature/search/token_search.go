@@ -39,7 +39,9 @@ type Search struct {
 	version uint32
 	// originalReport omits the fields that a replicated report lacks before DialectVersion.
 	originalReport bool
-	within         *confinement
+	// releases reports that a revocation also ends the inherited leases whose revocations wait.
+	releases bool
+	within   *confinement
 }
 
 // New returns a search of the tokens that are alive at now.
@@ -56,7 +58,7 @@ func New(f *core.Frozen, now token.Instant) *Search {
 	}
 	s.version, s.certificates = f.Header().Version, core.FrozenOf[leases.FrozenCertificates](f).View
 	s.Env.Owners = core.FrozenOwners(s.identities, s.version, nil, locks)
-	s.holderLocks = core.FrozenOf[core.HolderLocks](f)
+	s.holderLocks, s.releases = core.FrozenOf[core.HolderLocks](f), !f.LastRestore().Rehearsal
 	s.Env.LockedTrees, s.Env.Counter = s.holderLocks.Tops(now), tokenusage.FrozenCounter(f, now)
 	return s
 }
@@ -69,6 +71,7 @@ func SearchInPlace(m *core.Machine) *Search {
 		holderLocks: m.Tokens.HolderLocks, certificates: leases.CertificatesOf(m).Table.View,
 		Env: m.Tokens.Environment(m.Meta.At), find: m.Tokens.Forest.Find,
 		originalReport: !m.Meta.Supports(core.DialectVersion),
+		releases:       !m.Restores.Last.Rehearsal,
 		within:         newConfinement(m.Namespaces.Acting(), m.Namespaces.Table),
 	}
 }
@@ -183,6 +186,8 @@ type RevocationTargets struct {
 	Accessor token.Accessor
 	Prefixes []string // as in RevokePrefix, without trailing slashes
 	Lease    string   // ID
+	// Entities are the IDs of an offboarded entity. They select the inherited leases of its tokens, also of ended ones.
+	Entities []string
 	// KeepChildren spares the descendants, as RevokeOrphan does.
 	KeepChildren bool
 	// Detached selects tokens that keep working, and that a dry run names besides. It may be nil.
@@ -192,6 +197,11 @@ type RevocationTargets struct {
 // coversPath reports whether a source path or lease ID is at or below one of the prefixes.
 func (t *RevocationTargets) coversPath(path string) bool {
 	return slices.ContainsFunc(t.Prefixes, func(prefix string) bool { return core.IsAtOrBelow(path, prefix) })
+}
+
+// coversHolder reports whether the targets select the token of an inherited lease, which may have ended.
+func (t *RevocationTargets) coversHolder(h *lease.Holder) bool {
+	return h.BelongsTo(t.Entities) || slices.ContainsFunc(t.Prefixes, h.IsBelow)
 }
 
 // addTargets also turns the paths of the targets into keys.
