@@ -33,11 +33,11 @@ func recordUsage(ctx context.Context, t target.Target, clock target.Clock, w *hi
 		return
 	}
 	m := processorMeter{processes: map[int]float64{}}
-	if _, err := m.sample(fs, t.ProcessIDs(ctx)); err != nil {
+	if _, err := m.sample(fs, t.ProcessIDs()); err != nil {
 		return
 	}
 	for wait(ctx, usageInterval); ctx.Err() == nil; wait(ctx, usageInterval) {
-		if u, err := m.sample(fs, t.ProcessIDs(ctx)); err == nil {
+		if u, err := m.sample(fs, t.ProcessIDs()); err == nil {
 			u.At = clock.Now()
 			w.Usage(u)
 		}

@@ -162,10 +162,10 @@ func (c *Cluster) Host() string { return c.subnet + ".1" }
 func (c *Cluster) Plugin() target.Plugin { return c.plugin }
 
 // ProcessIDs implements target.Target.
-func (c *Cluster) ProcessIDs(ctx context.Context) (ids []int) {
+func (c *Cluster) ProcessIDs() (ids []int) {
 	for _, n := range c.nodes {
-		text, _ := n.pid(ctx) // a node that is being replaced has no container
-		if id, err := strconv.Atoi(text); err == nil && id > 0 {
+		if e := n.endpoint.Load(); e != nil {
+			id, _ := strconv.Atoi(e.pid) // Docker prints a number
 			ids = append(ids, id)
 		}
 	}

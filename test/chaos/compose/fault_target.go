@@ -109,6 +109,9 @@ func (v *faultTarget) Await(ctx context.Context, nodes []int) error {
 			errs[i] = await(ctx, v.nodes[n].name+" answers", func() error {
 				return v.nodes[n].call(ctx, http.MethodGet, "auth/token/lookup-self", v.token, nil, nil)
 			})
+			if errs[i] == nil {
+				_, errs[i] = v.nodes[n].pid(ctx) // updates the endpoint
+			}
 			if errs[i] == nil && v.cfg.Layout.IsDistant(n) { // Docker may have restarted it without its delay
 				errs[i] = v.net.restore(ctx, v.nodes[n])
 			}

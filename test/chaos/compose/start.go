@@ -83,13 +83,16 @@ func (c *Cluster) buildImage(ctx context.Context) error {
 		!errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := c.provideServer(ctx, filepath.Join(context, "dist", "grove")); err != nil {
+	if err := c.provideServer(ctx, c.server()); err != nil {
 		return err
 	}
 	_, err := run(ctx, "docker", "build", "-q", "-t", c.project, "--label", "grove.chaos="+c.project,
 		"-f", filepath.Join(c.cfg.Root, "Dockerfile"), context) // the label keeps the images of two clusters apart
 	return err
 }
+
+// server returns the path of the server in the context of the image.
+func (c *Cluster) server() string { return filepath.Join(c.dir, "image", "dist", "grove") }
 
 // provideServer copies the configured server to a file, or builds it with -tags chaos.
 func (c *Cluster) provideServer(ctx context.Context, file string) error {
@@ -182,6 +185,8 @@ func (c *Cluster) overrideText() string {
 		fmt.Fprintf(&b, "    networks:\n      default:\n        ipv4_address: %s\n", n.ip)
 		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n",
 			n.data(), n.clockDir(), n.configFile())
+		// With a storage driver that uses FUSE, each start would spend seconds on reading the image's copy.
+		fmt.Fprintf(&b, "      - %s:/grove:ro\n", c.server())
 		fmt.Fprintf(&b, "      - %s:%s\n", n.auditDir(), auditFolder)
 		fmt.Fprintf(&b, "      - %s:%s:ro\n", c.plugin.Directory, pluginFolder)
 		fmt.Fprintf(&b, "      - %s:%s\n", c.plugin.Outside, outsideFolder)

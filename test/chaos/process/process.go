@@ -66,7 +66,7 @@ func (*Cluster) AuditTrail() *target.AuditTrail { return nil }
 func (c *Cluster) Plugin() target.Plugin { return c.plugin }
 
 // ProcessIDs implements target.Target.
-func (c *Cluster) ProcessIDs(context.Context) (ids []int) {
+func (c *Cluster) ProcessIDs() (ids []int) {
 	for _, n := range c.cluster.Nodes {
 		ids = append(ids, n.PID())
 	}

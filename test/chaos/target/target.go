@@ -50,7 +50,7 @@ type Target interface {
 	// Plugin describes the test plugin that all nodes have in their plugin_directory, after Start.
 	Plugin() Plugin
 	// ProcessIDs returns the IDs of the nodes' processes, some of which may have ended. It is safe during Disturb.
-	ProcessIDs(ctx context.Context) []int
+	ProcessIDs() []int
 	// Disturb injects the faults of the seed's schedule and records each in log, until ctx ends. It
 	// completes the current fault before it returns. Equal seeds give equal schedules. An error
 	// means that the test itself failed, or that a node is in a state that no fault explains.
