@@ -38,6 +38,17 @@
 // run should have none. Short runs have some, and processes lack the faults of the network, such as
 // a cluster port that refuses connections in one direction.
 //
+// # Processor time
+//
+// P20 compares latencies, so its verdict needs a machine with processor time to spare. The line
+// "processors" of the report has the times of the nodes, of the load and of all other processes, and
+// the idle share. scripts/chaos chooses rates for two cores that do nothing else: 200 for five
+// containers, and 100 with -regions. A larger machine carries more.
+//
+// If a run breaks P20, read that line first. With idle time left, the product is at fault. If most
+// samples are saturated, stop the other processes or lower -rate. The lines "usage" of the history
+// have each sample. Saturation excuses no other promise, and should cause no election.
+//
 // # Planted bugs
 //
 // `scripts/chaos -planted` builds one server with known bugs (test/chaos/planted_bugs.go), each of
@@ -67,9 +78,6 @@
 // links have a round trip of 80 ms. NFQUEUE delays its packets. That node has a second listener
 // with stale_reads. All clients, faults, spells and rules of an ordinary run apply, and the
 // packages fault, load and check add further ones.
-//
-// The default load saturates two cores, with five containers and more so with seven. Restores and
-// ordinary requests then break the bounds of P20 in some runs. Use -rate=20 on such a machine.
 //
 // `scripts/chaos -regions -planted` must find a local listener that outlasts its bound, and a read
 // that uses a running or an overlapping read index from before its arrival. CI runs neither
