@@ -156,7 +156,7 @@ func showRevocation(rq *request.Context, r *fsm.LeaseRevocation) map[string]any 
 func retryRevocation(rq *request.Context) (*wire.Response, error) {
 	if r, ok := findRevocation(queueScope(rq), queueName(rq, rq.Fields.Text("revocation"))); ok && r.IsHeld() {
 		return nil, apierror.BadRequest("this revocation has not failed, but is held, because the original of this copy " +
-			"may still use the lease: to remove its resource there too, revoke the lease")
+			"may still use the lease: outside of a rehearsal, revoking the lease removes its resource there too")
 	}
 	return proposeRetry(rq, false)
 }

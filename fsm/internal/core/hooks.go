@@ -36,6 +36,9 @@ type Hooks struct {
 	RevokingUnknown []func(*Machine, Target)
 	RevokingMatches []func(*Machine, RecentRevocation)           // the tokens of a path or a filter
 	RevokingPrefix  []func(m *Machine, path string, forced bool) // all that was issued at path
+	// PrefixRequested runs before RevokingPrefix if the revocation is the purpose of the request. The deletion
+	// of a namespace is no such request.
+	PrefixRequested []func(m *Machine, path string, forced bool)
 	// NotedRequest runs before a request that has a RequestNote. The function that it returns is
 	// called if the request succeeds.
 	NotedRequest []func(*Machine, *ForRequest) (applied func())

@@ -258,7 +258,7 @@ func (c *DeleteNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	m.Namespaces.Table = m.Namespaces.Table.KeepAllowance(n.ID, m.Namespaces.Table.AllowanceOf(n.ID))
 	n.Deleted, n.Metadata = true, nil
 	m.PutNamespace(n, CauseDeleted)
-	r := m.revokePrefix(n.ID.Prefix(), false)
+	r := m.revokePrefix(strings.TrimSuffix(n.ID.Prefix(), "/"), false)
 	r.Granted = retained
 	return r
 }

@@ -128,7 +128,7 @@ func (c *RevokePrefix) Sender() Caller           { return c.Caller }
 func (*RevokePrefix) Traits() Traits             { return Traits{RevokesOthers: true} }
 
 func (c *RevokePrefix) Apply(m *Machine, _ *ApplyContext) Result {
-	return m.revokePrefix(c.Prefix, false)
+	return m.revokeRequestedPrefix(c.Prefix, false)
 }
 
 // RevokeForce is RevokePrefix for leases that cannot be revoked outside of Grove. Each lease,
@@ -145,14 +145,22 @@ func (c *RevokeForce) Sender() Caller           { return c.Caller }
 func (*RevokeForce) Traits() Traits             { return Traits{RevokesOthers: true} }
 
 func (c *RevokeForce) Apply(m *Machine, _ *ApplyContext) Result {
-	return m.revokePrefix(c.Prefix, true)
+	return m.revokeRequestedPrefix(c.Prefix, true)
 }
 
-func (m *Machine) revokePrefix(prefix string, forced bool) Result {
+func (m *Machine) revokeRequestedPrefix(prefix string, forced bool) Result {
 	path := strings.TrimRight(prefix, "/")
 	if path == "" {
 		return Refuse(Invalid, refusal.EmptyPrefix)
 	}
+	for _, hook := range m.Hooks.PrefixRequested {
+		hook(m, path, forced)
+	}
+	return m.revokePrefix(path, forced)
+}
+
+// revokePrefix revokes all that was issued at or below path, which has no final slash.
+func (m *Machine) revokePrefix(path string, forced bool) Result {
 	for _, hook := range m.Hooks.RevokingPrefix {
 		hook(m, path, forced)
 	}

@@ -52,8 +52,10 @@ var Feature = core.Feature{
 		h.CountCostlyTokens = append(h.CountCostlyTokens, func(m *core.Machine) int {
 			return CertificatesOf(m).Table.TokenCount()
 		})
-		h.RevokingPrefix = append(h.RevokingPrefix, func(m *core.Machine, path string, forced bool) {
+		h.PrefixRequested = append(h.PrefixRequested, func(m *core.Machine, path string, forced bool) {
 			Of(m).releaseBelow(path, forced)
+		})
+		h.RevokingPrefix = append(h.RevokingPrefix, func(m *core.Machine, path string, forced bool) {
 			Of(m).revokeBelow(path, forced)
 			CertificatesOf(m).revokeBelow(path)
 		})

@@ -15,8 +15,8 @@ import (
 
 // A copy of another cluster inherits the leases of that cluster, which may go on renewing them. However such a
 // lease ends, its revocation waits for lease.Lease.LatestEnd. Only a takeover, or a request whose purpose is a
-// revocation, releases it earlier. The disabling of a mount is no such request, because operators disable mounts
-// to keep a copy away from production.
+// revocation, releases it earlier. The disabling of a mount and the deletion of a namespace are no such requests,
+// because operators use them to keep a copy away from production.
 
 // TakeOver states that no other cluster acts on what this one has restored. It also ends a rehearsal.
 type TakeOver struct {

@@ -92,6 +92,28 @@ func TestCopyHoldsLeasesThatNobodyHasRevoked(t *testing.T) {
 	}
 }
 
+func TestCopyHoldsTheLeasesOfADeletedNamespace(t *testing.T) {
+	b := newOriginal(t, time.Hour)
+	team := fsmtest.NamespaceID(1)
+	b.MustApply(fsmtest.NewNamespace(1))
+	db := mount.Mount{Path: "db/", Type: "webhook", Accessor: "webhook_team", UUID: "uuid-team"}
+	b.MustApply(b.InNamespace(team, &core.EnableMount{Caller: b.As(b.Root), Mount: db}))
+	step, draft := b.Draft(db, b.Root, "creds/1", "user")
+	b.MustApply(b.InNamespace(team, &leases.IssueLease{Step: step, Draft: draft}))
+	b.lease = team.Prefix() + draft.ID
+	l, _ := leases.Of(b.M).Table.Row(b.lease)
+	b.maximum = l.Issued.Add(draft.MaxTTL)
+	b.becomeCopy()
+
+	b.MustApply(&core.DeleteNamespace{ID: team})
+	b.pass(time.Second)
+	b.wantHeld()
+	b.WantDue()
+	b.MustApply(&leases.TakeOver{})
+	b.WantDue(b.lease)
+	b.Check()
+}
+
 func TestCopyRevokesOnRequest(t *testing.T) {
 	for name, request := range map[string]func(*original) core.Command{
 		"lease":           func(b *original) core.Command { return &leases.RevokeLease{ID: b.lease} },
