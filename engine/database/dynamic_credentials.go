@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // expiryGrace keeps a user valid slightly longer than its lease, to tolerate clock skew.
@@ -52,7 +53,7 @@ func (u *dynamicUser) drop(ctx context.Context, x Database, creation []string) e
 // maxReplicaPause is the last pause of awaitReplica, which thus waits for about 2.5 seconds.
 const maxReplicaPause = 1280 * time.Millisecond
 
-// awaitReplica waits until a replica has received the drop that runs at another address at the same time.
+// awaitReplica waits until a replica has received the lock-out or drop that runs at another address at the same time.
 func (u *dynamicUser) awaitReplica(ctx context.Context, x Replicated) error {
 	for pause := 20 * time.Millisecond; ; pause *= 2 {
 		ended, err := x.EndAtReplica(ctx, u.Username)
@@ -67,6 +68,34 @@ func (u *dynamicUser) awaitReplica(ctx context.Context, x Replicated) error {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// endAtReplicas locks the user out at all addresses, and ends its sessions at the earlier ones that are read-only;
+// see Orphaning. It returns the numbers of those replicas. It reports no failure, because the drop repeats each step.
+func (u *dynamicUser) endAtReplicas(ctx context.Context, all []address) (ended []string) {
+	if !slices.ContainsFunc(all, func(a address) bool { return a.superseded }) {
+		return nil
+	}
+	ctx, cancel := remote.Replica.Start(ctx)
+	defer cancel()
+	var mu sync.Mutex
+	_ = dropInEach(ctx, all, "", func(at address, x Database) error {
+		server, ok := x.(Orphaning)
+		if !ok {
+			return nil
+		}
+		if err := server.LockOut(ctx, u.Username); !at.superseded || !errors.Is(err, ErrReadOnly) {
+			return err
+		}
+		if err := u.awaitReplica(ctx, server); err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		ended = append(ended, at.number)
+		return nil
+	})
+	return ended
 }
 
 // dropLocal removes the user at an address. Only the address that has created it must lead to its home.
@@ -244,6 +273,7 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 	if err != nil {
 		return err
 	}
+	endedReplicas := user.endAtReplicas(ctx, all)
 	var mu sync.Mutex
 	forget := fmt.Sprintf("grove write %sforget-address/%s number=", rq.Mount.Path, user.DB)
 	drop := func(at address, x Database) (err error) {
@@ -253,6 +283,9 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 			err = user.drop(ctx, x, r.Creation)
 		}
 		if replica, ok := x.(Replicated); ok && at.superseded && errors.Is(err, ErrReadOnly) {
+			if slices.Contains(endedReplicas, at.number) {
+				return nil
+			}
 			err = user.awaitReplica(ctx, replica)
 		}
 		if notice, ok := errors.AsType[Notice](err); ok {

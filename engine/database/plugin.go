@@ -102,6 +102,14 @@ type Replicated interface {
 	EndAtReplica(ctx context.Context, name string) (ended bool, err error)
 }
 
+// Orphaning is implemented by a Database whose sessions outlive a dropped user, and no longer tell its name.
+// Sessions at a replica must therefore end before the drop arrives there.
+type Orphaning interface {
+	Replicated
+	// LockOut takes a user's login away at the first server that answers, or fails with ErrReadOnly.
+	LockOut(ctx context.Context, name string) error
+}
+
 // ErrReadOnly reports that the account has logged in, but only at read-only servers.
 var ErrReadOnly = engine.Unreachable("the database is read-only: connection_url must lead to the primary")
 

@@ -224,7 +224,7 @@ func staticCreds(_ context.Context, rq *engine.Request) (*engine.Response, error
 	}
 	if s.Password == nil {
 		return nil, engine.Unreachable("the password of role %q is not set yet, and Grove keeps retrying: %s",
-			name, s.Error)
+			name, cmp.Or(s.Error, "the database has not confirmed the last attempt"))
 	}
 	password, err := rq.Open(staticPrefix+name, s.Password)
 	if err != nil {

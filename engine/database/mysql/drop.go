@@ -135,7 +135,14 @@ func (r *revocation) isLockedOut(ctx context.Context) (bool, error) {
 	if isRefusal(err) { // MariaDB has no such column
 		locked, err = r.server.column(ctx, r.conn, `Priv REGEXP '"account_locked": *true'`, "mysql.global_priv", r.name)
 	}
-	return err == nil && !slices.Contains(locked, "0"), nil
+	switch {
+	case isRefusal(err):
+		return false, engine.Invalid("the database is read-only, and still has user %q, which may be locked: "+
+			"grant SELECT ON mysql.global_priv to Grove's account", r.name)
+	case err != nil:
+		return false, connectionError(ctx, err)
+	}
+	return !slices.Contains(locked, "0"), nil
 }
 
 const lockOut = "ALTER USER %s ACCOUNT LOCK"

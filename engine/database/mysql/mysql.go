@@ -108,9 +108,9 @@ func (plugin) CheckSettings(c *database.Connection) error {
 	switch {
 	case err != nil || c.Text("tls_ca") == "":
 		return nil // Open reports a wrong syntax
-	case conf.AllowFallbackToPlaintext:
-		return engine.Invalid("tls=preferred and allowFallbackToPlaintext would not check the server against tls_ca: " +
-			"remove them from connection_url")
+	case conf.AllowFallbackToPlaintext || conf.TLSConfig == "false" || conf.TLSConfig == "skip-verify":
+		return engine.Invalid("tls=false, skip-verify or preferred, and allowFallbackToPlaintext, " +
+			"would not check the server against tls_ca: remove them from connection_url")
 	case c.Boolean("tls_skip_verify"):
 		return engine.Invalid("tls_skip_verify would not check the server against tls_ca: set it to false, " +
 			"and set tls_server_name if the certificate has another name")

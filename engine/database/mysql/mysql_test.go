@@ -341,6 +341,8 @@ func TestAuthorityAllowsNoPlainText(t *testing.T) {
 	ca := testservices.NewAuthority(t, "own", time.Now()).PEM()
 	for _, v := range []engine.Values{
 		{"connection_url": "u@tcp(h)/?tls=preferred", "tls_ca": ca},
+		{"connection_url": "u@tcp(h)/?tls=false", "tls_ca": ca},
+		{"connection_url": "u@tcp(h)/?tls=skip-verify", "tls_ca": ca},
 		{"connection_url": "u@tcp(h)/?allowFallbackToPlaintext=true", "tls_ca": ca},
 		{"connection_url": "u@tcp(h)/", "tls_ca": ca, "tls_skip_verify": true},
 	} {

@@ -35,6 +35,18 @@ func TestReplica(t *testing.T) {
 		}
 	}
 
+	must(t, root.do("CREATE USER keeper IDENTIFIED BY 'pw'"))
+	must(t, root.do("GRANT PROCESS ON *.* TO keeper"))
+	must(t, root.do("GRANT SELECT ON mysql.user TO keeper"))
+	must(t, pair.CatchUp())
+	keeper, err := New().Open(&database.Connection{
+		Username: "keeper", Password: "pw", Values: values(pair.Replica.Host, pair.Replica.Port),
+	})
+	must(t, err)
+	defer keeper.Close()
+	_, err = keeper.(*server).EndAtReplica(t.Context(), "locked")
+	databasetest.Refused(t, err, fsm.Invalid, "mysql.global_priv")
+
 	u := databasetest.User("midway")
 	databasetest.Refused(t, db.Create(t.Context(), u, []string{"COMMIT; SET GLOBAL read_only = 1", create}), fsm.Unavailable, "read-only")
 	if _, err := login(t, at, u.Name, u.Password); err == nil {

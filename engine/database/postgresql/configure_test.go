@@ -53,6 +53,8 @@ func TestAuthorityIsAlwaysVerified(t *testing.T) {
 		{url: "db.example/?sslmode=verify-full", ca: own.PEM()},
 		{url: "db.example/?sslmode=prefer", ca: own.PEM(), refusedOnWrite: true},
 		{url: "db.example/?sslmode=allow", ca: own.PEM(), refusedOnWrite: true},
+		{url: "db.example/?sslmode=prefer&sslrootcert=" + file, refusedOnWrite: true},
+		{url: "db.example/?sslmode=allow&sslrootcert=" + file, refusedOnWrite: true},
 	} {
 		connection := &database.Connection{Values: engine.Values{"connection_url": "postgresql://u@" + c.url, "tls_ca": c.ca}}
 		if err := (plugin{}).CheckSettings(connection); (err != nil) != c.refusedOnWrite {

@@ -110,27 +110,51 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 	case after.exists:
 		return stays(name, "it owns objects: hand them to another role, and drop the user")
 	case after.orphan != "" && !sessionsHaveEnded:
-		return engine.Invalid("user %q is dropped, but a session of a dropped role goes on, which may be this user's: "+
-			"end it with SELECT pg_terminate_backend(%s)", name, after.orphan)
+		return orphanError(name, after.orphan)
 	}
 	return nil
+}
+
+func orphanError(name, pid string) error {
+	return engine.Invalid("the server has no user %q, but a session of a dropped role goes on, which may be this user's: "+
+		"end it with SELECT pg_terminate_backend(%s)", name, pid)
 }
 
 func stays(name, reason string) error {
 	return database.Notice(fmt.Sprintf("user %q stays without login and sessions, because %s", name, reason))
 }
 
+// LockOut implements database.Orphaning.
+func (s *server) LockOut(ctx context.Context, name string) error {
+	return engineError(s.transactAnywhere(ctx, func(run runner, writable bool) error {
+		if !writable {
+			_, _ = run("ROLLBACK") // keeps the connection in the pool
+			return database.ErrReadOnly
+		}
+		_, err := run(shortWaitSQL + ";" + forRole(name, lockOutSQL))
+		return err
+	}), "")
+}
+
 // EndAtReplica implements database.Replicated.
 func (s *server) EndAtReplica(ctx context.Context, name string) (ended bool, err error) {
-	err = s.transactAnywhere(ctx, func(run runner, _ bool) error {
-		role, err := readState(run, "", name)
-		ended = err == nil && !role.canLogIn && !role.hasSessions
-		if role.hasSessions {
+	var role roleState
+	err = s.transactAnywhere(ctx, func(run runner, _ bool) (err error) {
+		if role, err = readState(run, "", name); role.hasSessions {
 			_, err = run(forRole(name, "PERFORM pg_terminate_backend(pid) "+sessionsSQL+";"))
 		}
 		return err
 	})
-	return ended, engineError(err, "")
+	switch {
+	case role.hasSessions && sqlState(err) == insufficientPrivilege: // joinSQL would need a write
+		return false, engine.Invalid("user %q keeps a session at a read-only server: "+
+			"end it, or grant pg_signal_backend to Grove's account", name)
+	case err != nil:
+		return false, engineError(err, "")
+	case !role.exists && role.orphan != "":
+		return false, orphanError(name, role.orphan)
+	}
+	return !role.canLogIn && !role.hasSessions, nil
 }
 
 // lacksMeans reports whether the account cannot end a user's access: it lacks a right, or cannot remove the holder
@@ -189,7 +213,8 @@ func (s *server) cleanUp(ctx context.Context, name string, role roleState, own s
 }
 
 // cleanUpWithoutRole runs statements for a user that is no role: it may be a row in a table. An earlier attempt may
-// also have dropped it, so the transaction is repeated without each statement whose object is gone.
+// also have dropped it, so the transaction is repeated without each statement whose object is gone. A block or
+// function is never left out, because the rest of its work would be lost.
 func (s *server) cleanUpWithoutRole(ctx context.Context, name string, statements []string) (role roleState, err error) {
 	for {
 		failed := -1
@@ -198,11 +223,16 @@ func (s *server) cleanUpWithoutRole(ctx context.Context, name string, statements
 				return err
 			}
 			for i, statement := range statements {
-				if _, err := run(statement); err != nil {
-					if lacksObjectOf(name, err) {
-						failed = i
-						_, err = run("ROLLBACK")
-					}
+				switch _, err := run(statement); {
+				case err == nil:
+				case !lacksObjectOf(name, err):
+					return err
+				case isNested(err):
+					return engine.Invalid("%v: a block or function in revocation_statements must also work "+
+						"without the user, as DROP ROLE IF EXISTS does", engineError(err, ""))
+				default:
+					failed = i
+					_, err = run("ROLLBACK")
 					return err
 				}
 			}

@@ -257,6 +257,11 @@ func TestOwnStatementsRunWithoutARole(t *testing.T) {
 	}
 	misspelled := strings.Replace(remove, "accounts", "acounts", 1)
 	databasetest.Refused(t, db.Drop(t.Context(), "v-row", []string{misspelled}), fsm.Invalid, "acounts")
+	block := `DO $$ BEGIN ` + remove + `; DROP ROLE "{{name}}"; END $$`
+	databasetest.Refused(t, db.Drop(t.Context(), "v-row", []string{block}), fsm.Invalid, "IF EXISTS")
+	// Skipping the first statement would run the second as Grove's account.
+	asUser := `SET ROLE "{{name}}"; DROP OWNED BY CURRENT_USER`
+	databasetest.Refused(t, db.Drop(t.Context(), "v-row", []string{asUser}), fsm.Invalid, `"v-row" does not exist`)
 }
 
 func TestSessionOfADroppedUserKeepsTheRevocationOpen(t *testing.T) {

@@ -35,6 +35,12 @@ func lacksObjectOf(name string, err error) bool {
 		strings.Contains(strings.ToLower(err.Error()), strings.ToLower(name))
 }
 
+// isNested reports whether an error comes from inside a block, function or trigger.
+func isNested(err error) bool {
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && refusal.Where != ""
+}
+
 // sqlState returns the code of a server's error, or "" for any other error.
 func sqlState(err error) string {
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {

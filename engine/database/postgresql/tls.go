@@ -16,8 +16,9 @@ import (
 // CheckSettings implements database.SettingsChecker. In a stored connection, allow and prefer mean verify-ca.
 func (plugin) CheckSettings(c *database.Connection) error {
 	own, _ := parseSettings(c.Text("connection_url")) // Open reports a wrong syntax
-	if mode := own["sslmode"]; c.Text("tls_ca") != "" && slices.Contains([]string{"disable", "allow", "prefer"}, mode) {
-		return engine.Invalid("sslmode=%s would not check the server against tls_ca: "+
+	hasAuthority := c.Text("tls_ca") != "" || own["sslrootcert"] != ""
+	if mode := own["sslmode"]; hasAuthority && slices.Contains([]string{"disable", "allow", "prefer"}, mode) {
+		return engine.Invalid("sslmode=%s would not check the server against tls_ca or sslrootcert: "+
 			"use sslmode=verify-full or verify-ca in connection_url", mode)
 	}
 	return nil
@@ -28,7 +29,7 @@ func (plugin) CheckSettings(c *database.Connection) error {
 func configureTLS(conn *pgconn.Config, c *database.Connection) error {
 	ca, cert, key := c.Text("tls_ca"), c.Text("tls_certificate"), c.Text("private_key")
 	own, _ := parseSettings(c.Text("connection_url")) // the driver has checked the syntax
-	hasAuthority := ca != "" || (own["sslrootcert"] != "" && own["sslmode"] == "")
+	hasAuthority := ca != "" || own["sslrootcert"] != ""
 	if !hasAuthority && cert == "" && key == "" {
 		return nil
 	}
