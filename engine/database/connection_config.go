@@ -175,6 +175,9 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	if err := a.checkSettings(rq.Outside, p); err != nil {
 		return nil, err
 	}
+	if err := d.checkConnectionStatements(rq, c, &stored); err != nil {
+		return nil, err
+	}
 	staticUsers, err := staticUsersOf(rq, name)
 	if err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func (d *backend) Paths() []engine.Path {
 		{Pattern: "roles", Ops: ops{list: folder.List(rolePrefix)}},
 		{
 			Pattern: "roles/{name}", Schema: roleSchema, Exists: folder.Exists(rolePrefix, nameOf),
-			Ops: ops{read: readRole, write: writeRole, remove: folder.Delete(rolePrefix, nameOf)},
+			Ops: ops{read: readRole, write: d.writeRole, remove: folder.Delete(rolePrefix, nameOf)},
 		},
 		{Pattern: "creds/{name}", Lends: true, Ops: ops{read: d.issue}},
 		{Pattern: "static-roles", Ops: ops{list: folder.List(staticPrefix)}},

@@ -34,6 +34,13 @@ type SettingsChecker interface {
 	CheckSettings(c *Connection) error
 }
 
+// CreationOnly is implemented by a Plugin that has no other statements than those of the creation. A write with
+// others is refused.
+type CreationOnly interface {
+	// OnlyCreates marks the plugin.
+	OnlyCreates()
+}
+
 // DefaultConnections is the default of the field "max_open_connections". If a Plugin has that field, it also
 // limits the concurrent revocations.
 const DefaultConnections = 4

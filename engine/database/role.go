@@ -41,7 +41,7 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	}}, nil
 }
 
-func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+func (d *backend) writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
 	r := &role{}
 	if _, err := rq.Storage.Load(rolePrefix+name, r); err != nil {
@@ -62,6 +62,13 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 		return nil, engine.Invalid("default_ttl %s is longer than max_ttl %s", r.DefaultTTL, r.MaxTTL)
 	}
 	if err := checkCredentialType(rq); err != nil {
+		return nil, err
+	}
+	c := &config{} // a role may precede its connection
+	if err := peek(rq, configPrefix+r.DB, c); err != nil {
+		return nil, err
+	}
+	if err := d.checkRoleStatements(c, name, r); err != nil {
 		return nil, err
 	}
 	var rs *engine.Response

@@ -116,6 +116,9 @@ func (d *backend) writeStatic(_ context.Context, rq *engine.Request) (*engine.Re
 	if err := db.checkRoleAllowed(name, s.DB); err != nil {
 		return nil, err
 	}
+	if err := d.checkStatements(db.config, "rotation_statements", s.Rotation); err != nil {
+		return nil, err
+	}
 	if !exists {
 		if err := db.checkUnshared(rq, s.Username); err != nil {
 			return nil, err

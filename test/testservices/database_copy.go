@@ -12,7 +12,7 @@ import (
 
 // Copy runs another server until the end of the test, with the files that this one has now. That costs far less
 // than a new server. The copy recovers as after a crash, so it lacks what the original has only in memory, such as
-// the users of Redis before CONFIG REWRITE. A stopped server can be copied concurrently.
+// the users of Redis before ACL SAVE. A stopped server can be copied concurrently.
 func (d *Database) Copy(t testing.TB) *Database {
 	t.Helper()
 	c := d.CopyFiles(t)

@@ -17,8 +17,9 @@ func NewRedis(t testing.TB, secure bool) *Database {
 		conf = fmt.Sprintf("port 0\ntls-port %d\ntls-cert-file %s\ntls-key-file %s\ntls-auth-clients no\n",
 			d.Port, d.cert, d.key)
 	}
-	conf += fmt.Sprintf("bind %s\ndir %s\nsave \"\"\nuser default off\nuser %s on >%s ~* &* +@all\n",
-		d.Host, dir, d.Username, d.Password)
+	conf += fmt.Sprintf("bind %s\ndir %s\nsave \"\"\naclfile users\n", d.Host, dir)
+	writeFile(t, filepath.Join(dir, "users"),
+		fmt.Sprintf("user default off\nuser %s on >%s ~* &* +@all\n", d.Username, d.Password))
 	writeFile(t, filepath.Join(dir, "conf"), conf)
 	cmd := exec.Command(daemon, "conf")
 	cmd.Dir = dir

@@ -18,14 +18,13 @@ type search struct {
 	home  database.Home
 	saver *saver
 
-	atHome    bool            // the home lacks the user now, also in its files
-	deleted   bool            // a server has had the user
-	anonymous bool            // a server does not say who it is
-	sharded   bool            // a server belongs to a Redis Cluster
-	promoted  bool            // a server has taken over from another one
-	instances map[string]bool // the servers that lack the user now
-	peers     []string        // the addresses that these servers name
-	peerErr   error           // of the last peer that Grove cannot log in at
+	atHome     bool     // the home lacks the user now, also in its files
+	deleted    bool     // a server has had the user
+	anonymous  bool     // a server does not say who it is
+	sharded    bool     // a server belongs to a Redis Cluster
+	replicated bool     // a server has peers, or has taken over from another one
+	peers      []string // the addresses that the servers name
+	peerErr    error    // of the last peer that Grove cannot log in at
 }
 
 // Drop implements database.Database.
@@ -33,26 +32,24 @@ func (s *server) Drop(ctx context.Context, name string, _ []string) error {
 	return s.DropFrom(ctx, name, database.Home{})
 }
 
-// DropFrom implements database.LocalUsers. A restart gives the home another instance, so it counts as
-// restarted once as many servers lack the user as there were at the creation.
+// DropFrom implements database.LocalUsers. A restart gives the home another instance. Grove then knows it by the
+// user that Create has saved, or as the only server of its address, both now and at the creation.
 func (s *server) DropFrom(ctx context.Context, name string, home database.Home) error {
 	result, err := s.searchUser(ctx, name, home)
 	if err != nil {
 		return err
 	}
-	servers := home.Servers
-	if result.promoted && servers == 1 {
-		servers = 2 // the replica is younger than the user
-	}
+	isAwaited := home.Servers > 0
+	staysAlone := home.Servers == 1 && !result.replicated
 	switch {
-	case result.atHome, result.anonymous && result.deleted:
+	case result.atHome, result.deleted:
 		return nil
 	case result.anonymous:
 		return engine.Invalid("user %q was not found, but a former primary may have it: "+
 			"grant +info to Grove's account", name)
-	case result.sharded && servers > 0:
+	case result.sharded && isAwaited:
 		return fmt.Errorf("%w (the address leads to another node of a Redis Cluster)", database.ErrHomeMissing)
-	case len(result.instances) >= servers:
+	case !isAwaited, staysAlone:
 		return nil
 	case result.peerErr != nil:
 		return fmt.Errorf("%w (%v)", database.ErrHomeMissing, result.peerErr)
@@ -62,7 +59,7 @@ func (s *server) DropFrom(ctx context.Context, name string, home database.Home) 
 
 // searchUser deletes a user at the connection's address, and then at the peers, until it has reached the home.
 func (s *server) searchUser(ctx context.Context, name string, home database.Home) (*search, error) {
-	result := &search{name: name, home: home, saver: &s.saver, instances: map[string]bool{}}
+	result := &search{name: name, home: home, saver: &s.saver}
 	reuses := s.recent.IdleCount() > 0
 	err := withConnFrom(ctx, s.recent, result.visit)
 	if err != nil && reuses { // the server may have closed the connection
@@ -106,9 +103,8 @@ func (r *search) visit(c conn) error {
 	if err != nil {
 		return err
 	}
-	r.instances[state.instance()] = true
 	r.sharded = r.sharded || state.mode() == clusterMode
-	r.promoted = r.promoted || replication.wasPromoted()
+	r.replicated = r.replicated || replication.wasPromoted() || len(replication.peers()) > 0
 	for _, addr := range replication.peers() {
 		if len(r.peers) < maxPeers && !slices.Contains(r.peers, addr) {
 			r.peers = append(r.peers, addr)

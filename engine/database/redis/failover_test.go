@@ -161,6 +161,50 @@ func TestRevocationReachesTheFormerPrimary(t *testing.T) {
 	}
 }
 
+func TestOtherServersDoNotStandInForTheHome(t *testing.T) {
+	p := newPair(t)
+	p.replicate(p.first, p.second)
+	u := p.issue()
+	added := testservices.NewRedis(t, false)
+	p.run(added, "CONFIG", "SET", "masteruser", "admin", "masterauth", "admin")
+	p.failover()
+	p.first.Stop()
+	p.replicate(p.second, added)
+	p.wantRevocation(u, "has not reached it")
+
+	p.first.Restart(t)
+	p.run(p.first, "CONFIG", "SET", "masteruser", "admin", "masterauth", "admin")
+	p.replicate(p.second, p.first)
+	p.wantLogin(p.first, u.name, u.password, true)
+	p.wantRevocation(u, "")
+	p.restart(p.first)
+	p.wantLogin(p.first, u.name, u.password, false)
+}
+
+func TestRevocationStaysOpenUntilTheServerHasAnACLFile(t *testing.T) {
+	p := newPair(t)
+	original := useConfigFile(t, p.first)
+	u := p.issue()
+	p.run(p.first, "CONFIG", "REWRITE")
+	p.wantRevocation(u, "set aclfile")
+	p.wantLogin(p.first, u.name, u.password, false)
+	restartWith(t, p.first, original)
+	p.wantRevocation(u, "")
+}
+
+func TestConfigurationFileStaysAsItIs(t *testing.T) {
+	p := newPair(t)
+	useConfigFile(t, p.first)
+	path := configFile(t, p.first)
+	before := readFile(t, path)
+	p.Warns("config/c", nil, "set aclfile")
+	p.Write("rotate-root/c", nil)
+	p.wantRevocation(p.issue(), "set aclfile")
+	if after := readFile(t, path); after != before {
+		t.Errorf("got the configuration %q, want %q", after, before)
+	}
+}
+
 func TestOneStepForgetsAFormerPrimary(t *testing.T) {
 	p := newPair(t)
 	p.replicate(p.first, p.second)
@@ -201,7 +245,7 @@ func TestRevokedUserStaysGoneAfterARestart(t *testing.T) {
 			for range 2 * maxConnections {
 				users = append(users, p.issue())
 			}
-			p.run(p.first, "CONFIG", "REWRITE")
+			p.run(p.first, "ACL", "SAVE")
 			disturb(p)
 			var revocations sync.WaitGroup
 			for _, u := range users {
@@ -224,15 +268,15 @@ func TestRevokedUserStaysGoneAfterARestart(t *testing.T) {
 func TestRevocationStaysOpenUntilTheUsersAreSaved(t *testing.T) {
 	p := newPair(t)
 	u := p.issue()
-	p.run(p.first, "CONFIG", "REWRITE")
+	p.run(p.first, "ACL", "SAVE")
 	p.restart(p.first) // the server is no longer the home, and a second attempt finds no user
-	p.run(p.first, "ACL", "SETUSER", p.first.Username, "-config")
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "-acl|save")
 	for range 2 {
-		p.wantRevocation(u, "+config|rewrite")
+		p.wantRevocation(u, "+acl|save")
 		p.wantLogin(p.first, u.name, u.password, false)
 	}
 	p.issue()
-	p.run(p.first, "ACL", "SETUSER", p.first.Username, "+config|rewrite")
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "+acl|save")
 	p.wantRevocation(u, "")
 	p.restart(p.first)
 	p.wantLogin(p.first, u.name, u.password, false)
@@ -244,7 +288,7 @@ func TestRevocationStaysOpenWhileAReplicaCannotSave(t *testing.T) {
 	u.lease.Internal = regexp.MustCompile(`,"home":\{.*?\}`).ReplaceAll(u.lease.Internal, nil) // as in earlier releases
 	p.failover()
 	p.replicate(p.second, p.first)
-	p.run(p.first, "ACL", "SETUSER", p.first.Username, "-config")
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "-acl|save")
 	p.wantRevocation(u, "cannot save the users")
 }
 

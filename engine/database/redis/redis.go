@@ -1,8 +1,8 @@
 // Package redis is the database.Plugin for Redis 6 and later, and for Valkey.
 //
-// Each creation statement is an ACL rule or a JSON array of them; other statements are ignored.
+// Each creation statement is an ACL rule or a JSON array of them. No other statements exist.
 // Dropping a user closes its connections. The server keeps users in memory, so a restart loses
-// those created since its ACLs were last saved. Each revocation and rotation saves them.
+// those created since its ACLs were last saved. Each revocation and rotation saves them to any aclfile.
 //
 // Redis does not replicate users. After a failover, a revocation therefore looks for the user at the
 // other servers that INFO names; see DropFrom. SetPassword changes the replicas too.
@@ -69,6 +69,9 @@ func (plugin) Description() string {
 
 // UsernameLength implements database.Plugin. The server itself has no limit.
 func (plugin) UsernameLength() int { return 128 }
+
+// OnlyCreates implements database.CreationOnly.
+func (plugin) OnlyCreates() {}
 
 // Open implements database.Plugin.
 func (plugin) Open(c *database.Connection) (database.Database, error) {
@@ -158,8 +161,14 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 		return err
 	}
 	return s.withConn(ctx, func(c conn) error {
-		_, err := c.acl(append([]any{"SETUSER", u.Name, "on", ">" + u.Password}, rules...)...)
-		return err
+		if _, err := c.acl(append([]any{"SETUSER", u.Name, "on", ">" + u.Password}, rules...)...); err != nil {
+			return err
+		}
+		// Only the saved user tells its restarted home from the peers. Without it, a revocation waits for an operator.
+		if state, _ := c.info("server", "replication"); len(state.peers()) > 0 {
+			_ = s.saver.save(c, state)
+		}
+		return nil
 	})
 }
 

@@ -35,40 +35,55 @@ func configFile(t *testing.T, at *testservices.Database) string {
 	return info{text}.field("config_file")
 }
 
-// useACLFile restarts a server with its users in a file of their own.
-func useACLFile(t *testing.T, at *testservices.Database) {
+func readFile(t *testing.T, path string) string {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// restartWith restarts a server with another configuration, and returns the earlier one.
+func restartWith(t *testing.T, at *testservices.Database, settings string) (earlier string) {
 	path := configFile(t, at)
+	earlier = readFile(t, path)
 	at.Stop()
-	at.AppendFile(t, "users", fmt.Sprintf("user %s on >%s +@all\n", at.Username, at.Password))
-	settings := fmt.Sprintf("bind %s\naclfile %s\n", at.Host, filepath.Join(filepath.Dir(path), "users"))
 	if err := os.WriteFile(path, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	at.Restart(t)
+	return earlier
 }
 
-// breakConfigFile makes CONFIG REWRITE fail, even for root.
-func breakConfigFile(t *testing.T, at *testservices.Database) {
+// useConfigFile restarts a server with its users in the configuration, and returns the earlier configuration.
+func useConfigFile(t *testing.T, at *testservices.Database) (earlier string) {
+	user := fmt.Sprintf("user %s on >%s +@all", at.Username, at.Password)
+	return restartWith(t, at, strings.Replace(readFile(t, configFile(t, at)), "aclfile users", user, 1))
+}
+
+// breakACLFile makes ACL SAVE fail, even for root.
+func breakACLFile(t *testing.T, at *testservices.Database) {
 	if err := os.RemoveAll(filepath.Dir(configFile(t, at))); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestMissingRights(t *testing.T) {
-	const ofTheGuide = "+acl +ping +info +config|rewrite"
+	const ofTheGuide = "+acl +ping +info"
+	noACLFile := func(t *testing.T, at *testservices.Database) { useConfigFile(t, at) }
 	for name, c := range map[string]struct {
 		prepare func(*testing.T, *testservices.Database)
 		rights  string
 		want    string
 	}{
-		"the rights of the guide":      {nil, ofTheGuide, ""},
-		"no right to rewrite":          {nil, "+acl +ping +info", "+config|rewrite"},
-		"no right to ask":              {nil, "+acl +ping +config|rewrite", "+info"},
-		"no right to delete":           {nil, ofTheGuide + " -acl|deluser", "acl|deluser"},
-		"a file that is not writable":  {breakConfigFile, ofTheGuide, "writable"},
-		"an ACL file":                  {useACLFile, "+acl +ping +info", ""},
-		"no right to save an ACL file": {useACLFile, ofTheGuide + " -acl|save", "acl|save"},
-		"a Redis Cluster":              {joinCluster, ofTheGuide, "Redis Cluster"},
+		"the rights of the guide":     {nil, ofTheGuide, ""},
+		"no right to ask":             {nil, "+acl +ping", "+info"},
+		"no right to delete":          {nil, ofTheGuide + " -acl|deluser", "acl|deluser"},
+		"no right to save":            {nil, ofTheGuide + " -acl|save", "+acl|save"},
+		"a file that is not writable": {breakACLFile, ofTheGuide, "writable"},
+		"no ACL file":                 {noACLFile, "+@all", "set aclfile"},
+		"no ACL file or right to ask": {noACLFile, "+acl +ping", "grant +info"},
+		"a Redis Cluster":             {joinCluster, ofTheGuide, "Redis Cluster"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -99,6 +114,6 @@ func TestMissingRights(t *testing.T) {
 func TestMissingRightsAtAReplica(t *testing.T) {
 	p := newPair(t)
 	p.replicate(p.first, p.second)
-	p.run(p.second, "ACL", "SETUSER", p.second.Username, "-config")
+	p.run(p.second, "ACL", "SETUSER", p.second.Username, "-acl|save")
 	p.Warns("config/c", nil, "cannot revoke users at "+p.second.Addr())
 }

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/tokengrove/grove/engine"
 )
 
-// saver lets concurrent revocations share a save, which blocks a server for a time that grows with its users.
+// saver lets concurrent calls share a save, which blocks a server for a time that grows with its users.
 type saver struct {
-	mu sync.Mutex // is held during a save, which ends with the context of its revocation
+	mu sync.Mutex // is held during a save, which ends with the context of its call
 	// The last save that has succeeded began at this instance and time.
 	instance string
 	began    time.Time
@@ -32,20 +34,25 @@ func (s *saver) save(c conn, state info) error {
 	return nil
 }
 
-// saveUsers writes the users to the file from which a restart loads them, if the server has one. Nothing tells
-// whether an administrator or a Sentinel has saved a user there. state has the section "server".
+// saveUsers succeeds if a restart cannot bring a deleted user back. state has the section "server".
+//
+// It never runs CONFIG REWRITE. That command repeats the users of included files, so that the server no longer
+// starts, and pins the present requirepass. Nothing tells whether an administrator or a Sentinel has run it.
 func (c conn) saveUsers(state info) error {
+	const risk = "a restart may bring a revoked user back, because"
 	_, err := c.acl("SAVE")
-	if err != nil && strings.Contains(err.Error(), "not configured to use an ACL file") {
-		if state.instance() != "" && state.field("config_file") == "" {
-			return nil
-		}
-		_, err = c.do("CONFIG", "REWRITE")
-	}
-	if err != nil {
-		return fmt.Errorf("a restart may bring a revoked user back, because Grove cannot save the users: %w; "+
-			"the server needs a writable aclfile, or a writable configuration file and +config|rewrite "+
-			"for Grove's account", err)
+	switch {
+	case err == nil:
+		return nil
+	case !strings.Contains(err.Error(), "not configured to use an ACL file"):
+		return fmt.Errorf("%s Grove cannot save the users: %w; "+
+			"Grove's account needs +acl|save, and an aclfile and its folder must be writable", risk, err)
+	case state.instance() == "":
+		return engine.Invalid("%s the server may have a configuration file: grant +info to Grove's account", risk)
+	case state.field("config_file") != "":
+		return engine.Invalid("%s CONFIG REWRITE can store it in the configuration file, which Grove never changes: "+
+			"write the output of ACL LIST to a file, set aclfile to its path in place of any user lines, "+
+			"and restart the server", risk)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func redis() *dialect {
 		},
 		accounts: []account{
 			{name: "a superuser", create: `ACL SETUSER keeper on >tulip ~* &* +@all`},
-			{name: "that of the guide", create: `ACL SETUSER keeper on >tulip +acl +ping +info +config|rewrite`},
+			{name: "that of the guide", create: `ACL SETUSER keeper on >tulip +acl +ping +info`},
 		},
 		roles: []role{
 			{name: "reader", creation: []string{`["~app:*", "+@read", "+ping"]`}},
@@ -34,7 +34,7 @@ func redis() *dialect {
 			{name: "listener", creation: []string{`["&*", "+@pubsub", "+@read", "~app:*", "+ping"]`}},
 		},
 		schema:     `PING`,
-		flush:      `CONFIG REWRITE`,
+		flush:      `ACL SAVE`,
 		listLogins: `ACL USERS`,
 		readOnly: func(t testing.TB) []string {
 			host, port := testservices.Silent(t)
