@@ -40,11 +40,15 @@ type patience struct {
 	delayAt   time.Time
 }
 
-// noteDelay records that a message of the peer was late by d. Less than a tick is usual, and ignored.
+// noteDelay records that a message of the peer was late by d. Less than a tick is usual, and more than
+// the limit was an outage. Neither says anything about the next delay.
 func (p *patience) noteDelay(d time.Duration) {
+	if d > p.scale(p.limit) {
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.delay = max(p.recentDelay(), min(d-p.scale(patienceTick), p.scale(p.limit)))
+	p.delay = max(p.recentDelay(), d-p.scale(patienceTick))
 	p.delayAt = time.Now()
 }
 

@@ -51,10 +51,9 @@ func (v *preVotes) onHeartbeat(q *raft.AppendEntriesRequest) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	leader, delay := candidacy{q.Term, string(q.ID)}, time.Since(v.nextDue)
-	wasOutage := delay > v.patience.scale(maxFollowerPatience)
-	if leader == v.leader && !wasOutage {
-		v.patience.noteDelay(delay)
+	leader := candidacy{q.Term, string(q.ID)}
+	if leader == v.leader {
+		v.patience.noteDelay(time.Since(v.nextDue))
 	}
 	interval := v.patience.scale(localraft.IdleHeartbeatInterval)
 	if q.PrevLogTerm == quiesceMark {

@@ -28,6 +28,7 @@ func TestLeaderLosesOnlyASilentFollower(t *testing.T) {
 		"overload":                     {400 * time.Millisecond, time.Second, 2 * time.Second, never},
 		"a slow follower falls silent": {time.Second, 0, raftTimeout, answerDue + maxLeaderPatience},
 		"a fast follower falls silent": {fast, 0, raftTimeout, answerDue + minPatience},
+		"silence after an outage":      {2 * maxLeaderPatience, 2 * time.Second, raftTimeout, answerDue + minPatience},
 		"silence long after overload":  {2 * time.Second, 2 * time.Minute, raftTimeout, answerDue + minPatience},
 	} {
 		synctest.Test(t, func(t *testing.T) {
