@@ -72,7 +72,7 @@ func ReadBinaryBody(w http.ResponseWriter, r *http.Request, maxBytes int64) (map
 }
 
 func readAll(w http.ResponseWriter, r *http.Request, maxBytes int64) ([]byte, error) {
-	b, err := readSized(http.MaxBytesReader(w, r.Body, maxBytes), r.ContentLength)
+	b, err := readSized(limit.MaxBytesReader(w, r.Body, maxBytes), r.ContentLength)
 	large, isLarge := errors.AsType[*http.MaxBytesError](err)
 	switch {
 	case limit.ReadError(r.Body) != nil:

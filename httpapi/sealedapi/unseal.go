@@ -76,7 +76,7 @@ func (h *Handler) unseal(w http.ResponseWriter, r *http.Request) (http.Handler, 
 		ConfirmPeers string `json:"confirm_peers"`
 	}
 	var text json.RawMessage
-	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxUnsealBody)).Decode(&text)
+	err := json.NewDecoder(limit.MaxBytesReader(w, r.Body, maxUnsealBody)).Decode(&text)
 	if err == nil {
 		err = json.Unmarshal(text, &body)
 	}

@@ -57,13 +57,20 @@ func (c *Conn) SetIdle() {
 // Serve runs h for a request of HTTP/1.
 func (c *Conn) Serve(h http.Handler, w http.ResponseWriter, r *http.Request) { c.serial.serve(h, w, r) }
 
-// ServeStream runs h for a request of HTTP/2. The stream counts in streams until its response has been sent,
-// which can be long after h has returned.
+// ServeStream runs h for a request of HTTP/2. The stream counts in streams until its response has been sent.
+// net/http sends the rest only after ServeStream has returned, when nobody can watch or reset the stream, so
+// ServeStream flushes.
 func (c *Conn) ServeStream(h http.Handler, w http.ResponseWriter, r *http.Request, streams *Pool, owner Owner) {
 	stream := &Request{conn: c}
 	streams.Add(stream, owner, 1)
-	context.AfterFunc(r.Context(), func() { streams.Add(stream, owner, -1) })
-	stream.serve(h, w, r.WithContext(context.WithValue(r.Context(), requestKey{}, stream)))
+	defer streams.Add(stream, owner, -1)
+	response := &smallResponse{ResponseWriter: w}
+	serveAndFlush := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h.ServeHTTP(w, r)
+		response.declareLength(r.Method)
+		stream.writer.Flush()
+	})
+	stream.serve(serveAndFlush, response, r.WithContext(context.WithValue(r.Context(), requestKey{}, stream)))
 }
 
 // beginWork returns false if the connection has been dropped.

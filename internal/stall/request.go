@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// RequestPatience is the time for which a client may keep the server waiting for a request or its body. The
-	// next request of a busy client is probably under way, and a drop would leave its outcome unknown.
+	// RequestPatience is the time for which a client may keep the server waiting for a request or the start of
+	// its body. The next request of a busy client is probably under way, and a drop would leave its outcome unknown.
 	RequestPatience = 100 * time.Millisecond
-	// responsePatience is longer, because the request may have had its effect. A write also takes
-	// time if the server's own processors are busy.
-	responsePatience = time.Second
+	// transferPatience applies to a response, whose request may have had its effect. A body earns it as
+	// it arrives, so that a steady upload never counts as stalled.
+	transferPatience = time.Second
 	// progressBytes is the transfer that renews the patience. Waits add up until then, so a client gains
 	// nothing by trickling.
 	progressBytes = 64 << 10
@@ -36,6 +36,7 @@ type Request struct {
 	waitStart   instant
 	waited      time.Duration // since the last progress
 	transferred int           // likewise
+	earned      time.Duration // by the bytes so far; adds to RequestPatience
 	stallsAt    instant       // applies while waits is above 0
 	dropped     bool
 }
@@ -58,13 +59,13 @@ func (r *Request) begin(w http.ResponseWriter, req *http.Request) bool {
 		req.Body = &r.body
 	}
 	r.running, r.bodyPending = true, req.ContentLength != 0
-	r.waits, r.waited, r.transferred = 0, 0, 0
+	r.waits, r.waited, r.transferred, r.earned = 0, 0, 0, 0
 	return r.conn.beginWork() && !r.dropped
 }
 
 // end begins the last wait, in which net/http discards the rest of the body and flushes the response.
 func (r *Request) end(req *http.Request) {
-	r.beginWait(responsePatience)
+	r.beginWait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.running = false
@@ -74,14 +75,15 @@ func (r *Request) end(req *http.Request) {
 	r.writer, r.body = writer{}, body{} // an idle connection must not keep the request in memory
 }
 
-func (r *Request) beginWait(patience time.Duration) {
+func (r *Request) beginWait() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.waits++; r.waits > 1 {
 		return
 	}
+	patience := transferPatience
 	if r.bodyPending { // net/http reads the rest of the body before it sends the response
-		patience = RequestPatience
+		patience = RequestPatience + r.earned
 	}
 	r.waitStart = now()
 	r.stallsAt = r.waitStart + patience - r.waited
@@ -97,6 +99,7 @@ func (r *Request) endWait(n int, err error) error {
 		r.dropped = !r.conn.beginWork() || r.dropped
 	}
 	r.transferred += n
+	r.earned = min(r.earned+time.Duration(n)*transferPatience/progressBytes, transferPatience-RequestPatience)
 	if r.transferred >= progressBytes || err == io.EOF {
 		r.waited, r.transferred = 0, 0
 	}
@@ -139,7 +142,7 @@ type body struct {
 }
 
 func (b *body) Read(p []byte) (int, error) {
-	b.request.beginWait(RequestPatience)
+	b.request.beginWait()
 	n, err := b.ReadCloser.Read(p)
 	if err = b.request.endWait(n, err); err == errDropped {
 		return 0, err
@@ -156,7 +159,7 @@ type writer struct {
 // Write sends p in parts, so that a client that reads a large response shows progress.
 func (w *writer) Write(p []byte) (written int, err error) {
 	for {
-		w.request.beginWait(responsePatience)
+		w.request.beginWait()
 		n, err := w.ResponseWriter.Write(p[written:min(len(p), written+progressBytes)])
 		written += n
 		if err = w.request.endWait(n, err); err != nil || written == len(p) {
@@ -167,7 +170,7 @@ func (w *writer) Write(p []byte) (written int, err error) {
 
 // FlushError serves http.ResponseController.
 func (w *writer) FlushError() error {
-	w.request.beginWait(responsePatience)
+	w.request.beginWait()
 	return w.request.endWait(0, http.NewResponseController(w.ResponseWriter).Flush())
 }
 

@@ -32,6 +32,9 @@ func (c *slowClient) Read(p []byte) (int, error) {
 }
 
 func (c *slowClient) Write(p []byte) (int, error) {
+	if c.reset.Load() {
+		return 0, io.ErrClosedPipe
+	}
 	<-time.After(c.pause)
 	return len(p), nil
 }
@@ -60,8 +63,10 @@ func TestOnlyAWaitForTheClientLetsAConnectionBeDropped(t *testing.T) {
 		"a body that stops":       {read, 1, time.Hour, true},
 		"a body that trickles":    {read, 1, RequestPatience / 2, true},
 		"a body that flows":       {read, progressBytes, RequestPatience / 2, false},
+		"a body of 100 KiB/s":     {read, 2 << 10, 20 * time.Millisecond, false},
+		"a body of 10 KiB/s":      {read, 512, 50 * time.Millisecond, true},
 		"a response nobody reads": {write, 0, time.Hour, true},
-		"a response that flows":   {write, 0, responsePatience / 2, false},
+		"a response that flows":   {write, 0, transferPatience / 2, false},
 		"a response left unsent":  {handler: func(http.ResponseWriter, *http.Request) {}, want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -138,7 +143,8 @@ func TestAStalledStreamIsDroppedWithoutItsWorkingNeighbor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var streams Pool
 		s, failure := new(socket), make(chan error)
-		conn, working, stalled := NewConn(s), new(slowClient), &slowClient{step: 1, pause: time.Minute}
+		conn, working, stalled := NewConn(s), &slowClient{ResponseRecorder: httptest.NewRecorder()},
+			&slowClient{ResponseRecorder: httptest.NewRecorder(), step: 1, pause: time.Minute}
 		work := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
 		read := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			_, err := io.ReadFull(r.Body, make([]byte, 1))

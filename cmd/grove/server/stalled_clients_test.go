@@ -5,10 +5,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/httpapi/field"
 	testpoll "github.com/tokengrove/grove/test/poll"
 )
 
@@ -118,5 +121,95 @@ func TestStalledStreamsExcludeNobody(t *testing.T) {
 				testpoll.Until(t, "a stalled stream gives way", func() bool { return isServed(client, url) && waiting.Load() < 2 })
 			})
 		}
+	}
+}
+
+// Such a response fits into the buffer of net/http, so its handler returns without a wait.
+func TestUnreadSmallResponsesGiveWay(t *testing.T) {
+	t.Parallel()
+	c := listenerConfig{tls: newTestTLS(t), connections: connectionLimits{Total: 4, PerClient: 4}}
+	c.timeouts.Write = 100 * cmdtest.Timeout
+	url := "https://" + serveHTTP(t, c, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/small" {
+			w.Write(make([]byte, 4000))
+		}
+	})
+	reader, other := newTestClient(t), newTestClient(t)
+	reader.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 1}
+	var bodies []io.Reader
+	for range c.connections.Total {
+		r, err := reader.Get(url + "/small")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Body.Close()
+		bodies = append(bodies, r.Body)
+	}
+	testpoll.Until(t, "the oldest response gives way", func() bool {
+		_, err := bodies[0].Read(make([]byte, 1)) // a trickle, as only a read shows the drop
+		return isServed(other, url) && err != nil && err != io.EOF
+	})
+}
+
+func TestAListenerFramesResponsesOfHTTP2AsNetHTTPDoes(t *testing.T) {
+	t.Parallel()
+	handlers := map[string]http.HandlerFunc{
+		"/nothing":    func(http.ResponseWriter, *http.Request) {},
+		"/no-content": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },
+		"/small":      http.NotFound,
+		"/large": func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusAccepted)
+			for range 10 {
+				io.WriteString(w, strings.Repeat("x", 1000))
+			}
+		},
+		"/flushed": func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, "a")
+			w.(http.Flusher).Flush()
+			io.WriteString(w, "b")
+		},
+	}
+	h := func(w http.ResponseWriter, r *http.Request) { handlers[r.URL.Path](w, r) }
+	reference := httptest.NewUnstartedServer(http.HandlerFunc(h))
+	reference.EnableHTTP2 = true
+	reference.StartTLS()
+	defer reference.Close()
+	url, client := "https://"+serveHTTP(t, listenerConfig{tls: newTestTLS(t)}, h), newTestClient(t)
+	type response struct {
+		protocol, status, length, contentType, body string
+	}
+	fetch := func(method, url string) response {
+		request, _ := http.NewRequest(method, url, nil)
+		r, err := client.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Body.Close()
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return response{r.Proto, r.Status, r.Header.Get("Content-Length"), r.Header.Get("Content-Type"), string(body)}
+	}
+	for path := range handlers {
+		for _, method := range []string{"GET", "HEAD"} {
+			if got, want := fetch(method, url+path), fetch(method, reference.URL+path); got != want {
+				t.Errorf("%s %s: got %.40v, want %.40v", method, path, got, want)
+			}
+		}
+	}
+}
+
+// Otherwise the server waits for the rest of the body before it answers.
+func TestABodyBeyondItsLimitEndsTheConnection(t *testing.T) {
+	t.Parallel()
+	address := serveHTTP(t, listenerConfig{}, func(w http.ResponseWriter, r *http.Request) { field.ReadBinaryBody(w, r, 1) })
+	r, err := newTestClient(t).Post("http://"+address, "", strings.NewReader("too large"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	if !r.Close {
+		t.Error("got a response without Connection: close")
 	}
 }

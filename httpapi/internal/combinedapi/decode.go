@@ -113,7 +113,7 @@ func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
 // readBody admits no more than any stranger may send, because no gate has run yet.
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	most := min(limit.SmallBody, request.ListenerOf(r.Context()).BodyLimit())
-	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
+	text, err := io.ReadAll(limit.MaxBytesReader(w, r.Body, most))
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		return nil, apierror.New(http.StatusRequestEntityTooLarge,
 			fmt.Sprintf("http: request body too large: the limit of a combined request is %d bytes", most))

@@ -30,7 +30,7 @@ func (c *Context) readForm(route Route) error {
 		// No part exceeds the limit of the whole body, so none is written to a temporary file.
 		most, parse = maxUploadBytes, func() error { return r.ParseMultipartForm(maxUploadBytes) }
 	}
-	r.Body = http.MaxBytesReader(c.writer, counted, most)
+	r.Body = limit.MaxBytesReader(c.writer, counted, most)
 	switch err := parse(); {
 	case limit.ReadError(counted) != nil:
 		return limitError(limit.ReadError(counted))
