@@ -106,10 +106,7 @@ func (p *Pool) Returning(owner Owner) (all, own int64) {
 func (p *Pool) Drop(only Owner) Holder {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	limit := now() - p.Grace
-	if time.Since(p.rankedAt) >= rankingLifetime {
-		p.ranking, p.rankedAt = p.rank(limit), time.Now()
-	}
+	limit := p.refreshRanking()
 	for i := len(p.ranking) - 1; i >= 0; i-- {
 		key := p.ranking[i]
 		if only != nil && key.owner != only {
@@ -123,6 +120,31 @@ func (p *Pool) Drop(only Owner) Holder {
 		}
 	}
 	return nil
+}
+
+// Trim drops stalled holders until fewer than n of them remain. The other holders do not count.
+func (p *Pool) Trim(n int) {
+	for p.Len() >= n && p.countStalled() >= n {
+		if p.Drop(nil) == nil {
+			return
+		}
+	}
+}
+
+func (p *Pool) countStalled() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.refreshRanking()
+	return len(p.ranking)
+}
+
+// refreshRanking returns the time by which a holder must have stalled to be dropped. The caller holds p.mu.
+func (p *Pool) refreshRanking() (limit instant) {
+	limit = now() - p.Grace
+	if time.Since(p.rankedAt) >= rankingLifetime {
+		p.ranking, p.rankedAt = p.rank(limit), time.Now()
+	}
+	return limit
 }
 
 // rank returns the holdings that were stalled at limit. The last one is the first to be dropped.

@@ -123,6 +123,25 @@ func TestTheOwnerWithTheMostGivesWayFirst(t *testing.T) {
 	})
 }
 
+func TestWorkingHoldersDoNotCountAgainstStalledOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var pool Pool
+		const working, stalled, limit = 10, 5, 3
+		for i := range working + stalled {
+			c := NewConn(new(socket))
+			if i < working {
+				c.beginWork()
+			}
+			pool.Add(c, "a", 1)
+		}
+		synctest.Sleep(RequestPatience)
+		pool.Trim(limit)
+		if got := pool.Len() - working; got != limit-1 {
+			t.Errorf("got %d stalled holders, want %d", got, limit-1)
+		}
+	})
+}
+
 func TestADroppedConnectionRunsNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var pool Pool

@@ -156,11 +156,7 @@ func watchClients(next http.Handler) http.Handler {
 			return
 		}
 		l := c.listener
-		for l.streams.Len() >= l.limits.Total {
-			if l.streams.Drop(nil) == nil {
-				break
-			}
-		}
+		l.streams.Trim(l.limits.Total)
 		c.watch.ServeStream(next, w, r, &l.streams, c.client)
 	})
 }
