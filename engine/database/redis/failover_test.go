@@ -192,6 +192,17 @@ func TestRevocationStaysOpenUntilTheServerHasAnACLFile(t *testing.T) {
 	p.wantRevocation(u, "")
 }
 
+func TestRevocationRewritesTheConfigurationWithThatRight(t *testing.T) {
+	p := newPair(t)
+	useConfigFile(t, p.first)
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "-@all", "+acl", "+ping", "+info", "+config|rewrite")
+	u := p.issue()
+	p.run(p.first, "CONFIG", "REWRITE")
+	p.wantRevocation(u, "")
+	p.restart(p.first)
+	p.wantLogin(p.first, u.name, u.password, false)
+}
+
 func TestConfigurationFileStaysAsItIs(t *testing.T) {
 	p := newPair(t)
 	useConfigFile(t, p.first)

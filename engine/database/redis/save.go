@@ -2,9 +2,12 @@ package redis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	client "github.com/gomodule/redigo/redis"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -34,25 +37,60 @@ func (s *saver) save(c conn, state info) error {
 	return nil
 }
 
+const revivalRisk = "a restart may bring a revoked user back, because"
+
 // saveUsers succeeds if a restart cannot bring a deleted user back. state has the section "server".
-//
-// It never runs CONFIG REWRITE. That command repeats the users of included files, so that the server no longer
-// starts, and pins the present requirepass. Nothing tells whether an administrator or a Sentinel has run it.
 func (c conn) saveUsers(state info) error {
-	const risk = "a restart may bring a revoked user back, because"
 	_, err := c.acl("SAVE")
 	switch {
 	case err == nil:
 		return nil
 	case !strings.Contains(err.Error(), "not configured to use an ACL file"):
 		return fmt.Errorf("%s Grove cannot save the users: %w; "+
-			"Grove's account needs +acl|save, and an aclfile and its folder must be writable", risk, err)
+			"Grove's account needs +acl|save, and an aclfile and its folder must be writable", revivalRisk, err)
 	case state.instance() == "":
-		return engine.Invalid("%s the server may have a configuration file: grant +info to Grove's account", risk)
-	case state.field("config_file") != "":
-		return engine.Invalid("%s CONFIG REWRITE can store it in the configuration file, which Grove never changes: "+
-			"write the output of ACL LIST to a file, set aclfile to its path in place of any user lines, "+
-			"and restart the server", risk)
+		return engine.Invalid("%s the server may have a configuration file: grant +info to Grove's account", revivalRisk)
+	case state.field("config_file") != "": // an administrator or a Sentinel may have saved the user there
+		return c.rewriteConfig()
 	}
 	return nil
+}
+
+// rewriteConfig saves the users in the configuration file, if the account was given that right by name. A right
+// that merely follows from +@all does not count, because the command harms some files: it pins requirepass, and
+// repeats the users of included files, so that the server no longer starts.
+func (c conn) rewriteConfig() error {
+	rules, err := c.ownCommandRules()
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(rules, "+config|rewrite") {
+		return engine.Invalid("%s the configuration file may have it: set aclfile to a file with the output of "+
+			"ACL LIST. If CONFIG REWRITE is usual at this server, as with Sentinel, give Grove an account with "+
+			"exactly +acl +ping +info +config|rewrite instead", revivalRisk)
+	}
+	if _, err := c.do("CONFIG", "REWRITE"); err != nil {
+		return fmt.Errorf("%s Grove cannot save the users: %w; the configuration file and its folder must be writable",
+			revivalRisk, err)
+	}
+	return nil
+}
+
+// ownCommandRules returns the rules for commands of Grove's account, such as "+info".
+func (c conn) ownCommandRules() ([]string, error) {
+	name, err := client.String(c.acl("WHOAMI"))
+	if err != nil {
+		return nil, err
+	}
+	fields, err := client.Values(c.acl("GETUSER", name))
+	if err != nil {
+		return nil, err
+	}
+	for i := 0; i+1 < len(fields); i += 2 { // names and values alternate
+		if field, _ := client.String(fields[i], nil); field == "commands" {
+			rules, err := client.String(fields[i+1], nil)
+			return strings.Fields(rules), err
+		}
+	}
+	return nil, nil
 }
