@@ -32,8 +32,9 @@ func (s *server) Drop(ctx context.Context, name string, _ []string) error {
 	return s.DropFrom(ctx, name, database.Home{})
 }
 
-// DropFrom implements database.LocalUsers. A restart gives the home another instance. Grove then knows it by the
-// user that Create has saved, or as the only server of its address, both now and at the creation.
+// DropFrom implements database.LocalUsers. A restart gives the home another instance. Grove then knows it only as
+// the one server of its address, both now and at the creation. A server that has the user proves nothing, because
+// operators copy the files of users.
 func (s *server) DropFrom(ctx context.Context, name string, home database.Home) error {
 	result, err := s.searchUser(ctx, name, home)
 	if err != nil {
@@ -42,7 +43,7 @@ func (s *server) DropFrom(ctx context.Context, name string, home database.Home) 
 	isAwaited := home.Servers > 0
 	staysAlone := home.Servers == 1 && !result.replicated
 	switch {
-	case result.atHome, result.deleted:
+	case result.atHome, result.anonymous && result.deleted:
 		return nil
 	case result.anonymous:
 		return engine.Invalid("user %q was not found, but a former primary may have it: "+

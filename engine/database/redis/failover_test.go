@@ -165,6 +165,8 @@ func TestOtherServersDoNotStandInForTheHome(t *testing.T) {
 	p := newPair(t)
 	p.replicate(p.first, p.second)
 	u := p.issue()
+	p.run(p.first, "ACL", "SAVE")
+	p.run(p.second, "ACL", "SETUSER", u.name, "on") // as if an operator had copied the file
 	added := testservices.NewRedis(t, false)
 	p.run(added, "CONFIG", "SET", "masteruser", "admin", "masterauth", "admin")
 	p.failover()
@@ -176,7 +178,7 @@ func TestOtherServersDoNotStandInForTheHome(t *testing.T) {
 	p.run(p.first, "CONFIG", "SET", "masteruser", "admin", "masterauth", "admin")
 	p.replicate(p.second, p.first)
 	p.wantLogin(p.first, u.name, u.password, true)
-	p.wantRevocation(u, "")
+	p.wantRevocation(u, "forget-address") // nothing identifies the restarted home, but it has lost the user
 	p.restart(p.first)
 	p.wantLogin(p.first, u.name, u.password, false)
 }

@@ -2,7 +2,7 @@
 //
 // Each creation statement is an ACL rule or a JSON array of them. No other statements exist.
 // Dropping a user closes its connections. The server keeps users in memory, so a restart loses
-// those created since its ACLs were last saved. Each revocation and rotation saves them to any aclfile.
+// those created since its ACLs were last saved. Each revocation and rotation saves them.
 //
 // Redis does not replicate users. After a failover, a revocation therefore looks for the user at the
 // other servers that INFO names; see DropFrom. SetPassword changes the replicas too.
@@ -161,14 +161,8 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 		return err
 	}
 	return s.withConn(ctx, func(c conn) error {
-		if _, err := c.acl(append([]any{"SETUSER", u.Name, "on", ">" + u.Password}, rules...)...); err != nil {
-			return err
-		}
-		// Only the saved user tells its restarted home from the peers. Without it, a revocation waits for an operator.
-		if state, _ := c.info("server", "replication"); len(state.peers()) > 0 {
-			_ = s.saver.save(c, state)
-		}
-		return nil
+		_, err := c.acl(append([]any{"SETUSER", u.Name, "on", ">" + u.Password}, rules...)...)
+		return err
 	})
 }
 
