@@ -39,7 +39,12 @@ func (ro *router) hasSlashesInData(r *http.Request) bool {
 	if !isAPI || r.Method != http.MethodGet || strings.Contains(asked, "/.") {
 		return false
 	}
-	return strings.Contains(mountview.PublicVariable(ro.state.Root(), asked), "//")
+	named, err := namespaceInHeader(r.Header)
+	if err != nil {
+		return false
+	}
+	n, rest, found := ro.findAddress(named, asked)
+	return found && strings.Contains(mountview.PublicVariable(ro.state.In(n.ID), rest), "//")
 }
 
 // answerUncleanPath redirects a request to its clean path, or refuses it. Many clients follow a 301

@@ -116,14 +116,17 @@ func TestOCSPRequestKeepsItsDoubledSlashes(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t, apitest.AllEngines)
 	s.RaiseClusterVersion()
-	s.Post(rootID, "sys/mounts/pki", obj{"type": "pki"}).Want(204)
-	escaped := s.Get("", "pki/ocsp/MEIw%2F%2FAA")
-	s.Get("", "pki/ocsp/MEIw//AA").Want(escaped.Status)
+	addNamespaces(s)
+	for _, in := range []string{"", "red/", "red/dev/"} {
+		s.Post(rootID, in+"sys/mounts/pki", obj{"type": "pki"}).Want(204)
+		escaped := s.Get("", in+"pki/ocsp/MEIw%2F%2FAA")
+		s.Get("", in+"pki/ocsp/MEIw//AA").Want(escaped.Status)
+	}
 	s.Post(rootID, "sys/mounts/one", obj{"type": "kv"}).Want(204)
 	s.Post(rootID, "sys/mounts/two", obj{"type": "kv-v2"}).Want(204)
 	for _, path := range []string{
 		"pki//ca", "pki/cert//ca", "pki/ocsp/../ca", "pki/roles//r", "cubbyhole/a//b", "one/a//b", "two/data//a",
-		"identity/entity//a", "auth/token//a", "nowhere//a",
+		"identity/entity//a", "auth/token//a", "nowhere//a", "red//pki/ocsp/MEIw", "red/pki//ca",
 	} {
 		s.Get(rootID, path).Want(301)
 	}
