@@ -50,8 +50,7 @@ func (rr *Runner) LimitLogSize(r *raft.Raft, s *raftlog.Store) {
 }
 
 // roomForLog returns the size up to which the log, which now has size bytes, leaves room for the snapshot that
-// replaces it. That snapshot may be as large as the last one and the log together. The last third is for
-// the entries that arrive meanwhile.
+// replaces it. That snapshot may be as large as the last one and the log together.
 func (rr *Runner) roomForLog(size int64) int64 {
 	free, err := disk.FreeSpace(rr.cfg.DataDir)
 	if err != nil {
@@ -60,7 +59,7 @@ func (rr *Runner) roomForLog(size int64) int64 {
 	if latest, _ := rr.snapshots.List(); len(latest) > 0 { // List logs its errors
 		free -= latest[0].Size
 	}
-	return max(0, size+free) / 3
+	return max(0, size+free) / 2
 }
 
 // compactLog takes a snapshot, and shrinks the log to size bytes.
