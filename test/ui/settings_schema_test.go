@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"encoding/json"
 	"html"
 	"maps"
@@ -86,13 +85,16 @@ func restrictedSamples(t *testing.T) entries {
 		"allowed_roles": "*", "db_name": "db", "url": "ldaps://" + at.Host, "host": at.Hostname(), "port": at.Port(),
 		"mysql-database-plugin connection_url":      "{{username}}:{{password}}@tcp(" + at.Host + ")/",
 		"postgresql-database-plugin connection_url": "postgresql://{{username}}:{{password}}@" + at.Host + "/app",
+
+		"redis-database-plugin root_rotation_statements": "",
+		"rotation_statements":                            "one, two;\nthree {{password}}",
 	}
 	for text, names := range (entries{
 		stub.URL + "/": "sts_endpoint iam_endpoint base_url kubernetes_host allowed_urls ocsp_servers_override",
 		strings.TrimSpace(ca.PEM()): `certificate ocsp_ca_certificates jwt_validation_pubkeys pem_keys
 			kubernetes_ca_cert ca_pem tls_ca ca_cert`,
 		"": `role_id password_hash oidc_discovery_url oidc_client_id oidc_client_secret jwks_url client_tls_cert client_tls_key
-			token_reviewer_jwt tls_certificate tls_certificate_key private_key password_policy`,
+			token_reviewer_jwt tls_certificate tls_certificate_key private_key password_policy tls_skip_verify`,
 	}) {
 		for _, name := range strings.Fields(names) {
 			samples[name] = text
@@ -131,9 +133,12 @@ func newFormCase(schema *engine.Schema, variant string, samples entries) formCas
 	for _, g := range schema.GroupsOf(variant) {
 		for _, f := range g.Fields {
 			key := strings.TrimPrefix(g.Parent+"."+f.Name, ".")
-			text, restricted := samples[f.Name]
+			text, restricted := samples[variant+" "+f.Name]
 			if !restricted {
-				text = cmp.Or(samples[variant+" "+f.Name], sampleOf(f))
+				text, restricted = samples[f.Name]
+			}
+			if !restricted {
+				text = sampleOf(f)
 			}
 			if fc.typed[key] = text; !f.Secret {
 				fc.shown[key] = text
@@ -162,7 +167,7 @@ func TestEveryFormKeepsItsValues(t *testing.T) {
 		for _, mount := range types {
 			if mount == "database" { // for static roles
 				s.api("POST", "database/config/db", obj{
-					"plugin_name": "redis-database-plugin", "host": samples["host"], "port": samples["port"],
+					"plugin_name": "postgresql-database-plugin", "connection_url": samples["postgresql-database-plugin connection_url"],
 					"username": "admin", "password": "x", "allowed_roles": "*", "verify_connection": false,
 				})
 			}
