@@ -42,8 +42,8 @@
 //
 // P20 compares latencies, so its verdict needs a machine with processor time to spare. The line
 // "processors" of the report has the times of the nodes, of the load and of all other processes, and
-// the idle share. scripts/chaos chooses rates for two cores that do nothing else: 200 for five
-// containers, and 100 with -regions. A larger machine carries more.
+// the idle share. The default rate can saturate two cores, with five containers and more so with
+// -regions.
 //
 // If a run breaks P20, read that line first. With idle time left, the product is at fault. If most
 // samples are saturated, stop the other processes or lower -rate. The lines "usage" of the history
