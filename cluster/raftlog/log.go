@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -28,6 +29,9 @@ type Log struct {
 	files   *segmentFiles
 	retrier *diskRetrier
 	ackFile *ackFile
+
+	// writeMu is held by each write and by Close. raft-wal panics or hangs if it is closed under a write.
+	writeMu sync.Mutex
 
 	segmentSize int
 	key         seal.DiskKey // encrypts the entries, unless it is zero
@@ -124,6 +128,8 @@ func (l *Log) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs implements raft.LogStore.
 func (l *Log) StoreLogs(es []*raft.Log) error {
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
 	if err := l.wal.StoreLogs(encryptEntries(l.key, es)); err != nil || len(es) == 0 {
 		return err
 	}
@@ -137,6 +143,8 @@ func (l *Log) StoreLogs(es []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore.
 func (l *Log) DeleteRange(first, last uint64) error {
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
 	end, err := l.wal.LastIndex()
 	if err != nil {
 		return err
@@ -197,9 +205,11 @@ func (l *Log) newestSegments(bytes int64) (first uint64, size int64, err error) 
 	return first, size, err
 }
 
-// Close closes the log.
+// Close closes the log. A write that waits for the disk fails, and any other write completes first.
 func (l *Log) Close() error {
 	l.retrier.close()
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
 	return errors.Join(l.files.close(), l.wal.Close())
 }
 
