@@ -102,12 +102,6 @@ func (a address) ids() (server, database string) {
 	return a.db.serverID(a.db.config), a.db.databaseID(a.db.config)
 }
 
-// leadsToHome reports whether a user was created through this address, at a server that is not forgotten.
-func (a address) leadsToHome(user *dynamicUser) bool {
-	c := a.db.config
-	return c.Generation == user.Generation && !slices.Contains(c.ForgottenHomes, user.Home.Instance)
-}
-
 func (a address) do(ctx context.Context, f func(Database) error) error {
 	if a.db == nil {
 		return a.err
@@ -124,7 +118,8 @@ func (a address) drop(ctx context.Context, forget string, f dropFunc) error {
 		a.db.worker = true
 	}
 	err := a.do(ctx, func(x Database) error { return f(a, x) })
-	if err == nil || a.number == "" {
+	// The address of a missing home still answers, and the error names that home.
+	if err == nil || a.number == "" || errors.Is(err, ErrHomeMissing) {
 		return err
 	}
 	return fmt.Errorf("at the address that the connection had until %s: %w; if that server is gone for good, run %s%s",
@@ -203,10 +198,10 @@ func renewInEach(ctx context.Context, all []address, renew func(Database) error)
 }
 
 // forgetAddress records that an earlier address of a connection is gone for good, in all of its versions.
-func forgetAddress(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+func (d *backend) forgetAddress(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := nameOf(rq)
 	if len(rq.Text("number")) == HomeIDLength {
-		return nil, forgetHome(rq, name, rq.Text("number"))
+		return nil, d.forgetHome(ctx, rq, name, rq.Text("number"))
 	}
 	folder := retiredPrefix + name + "/"
 	versions, databases := map[string]*retiredConfig{}, map[string]string{}
@@ -236,14 +231,4 @@ func forgetAddress(_ context.Context, rq *engine.Request) (*engine.Response, err
 		}
 	}
 	return nil, nil
-}
-
-// forgetHome records that a server behind the present address of a connection is gone for good.
-func forgetHome(rq *engine.Request, name, instance string) error {
-	c, _, err := loadConfig(rq, name)
-	if err != nil || slices.Contains(c.ForgottenHomes, instance) {
-		return err
-	}
-	c.ForgottenHomes = append(c.ForgottenHomes, instance)
-	return rq.Storage.Save(configPrefix+name, c)
 }

@@ -43,6 +43,8 @@ type config struct {
 	MissingRights []string `json:"missing_rights,omitempty"`
 	// ForgottenHomes has the Home.Instance of each server that revocations no longer wait for.
 	ForgottenHomes []string `json:"forgotten_homes,omitempty"`
+	// Successors has the instances that ran when a home was forgotten. Any of them may be that home after a restart.
+	Successors map[string][]string `json:"successors,omitempty"`
 }
 
 func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }

@@ -37,7 +37,7 @@ func (d *backend) Paths() []engine.Path {
 			Ops: ops{read: d.readConfig, write: d.writeConfig, remove: deleteConfig},
 		},
 		{Pattern: "reset/{name}", Ops: ops{write: reset}},
-		{Pattern: "forget-address/{name}", Fields: engine.Fields{"number": engine.Text}, Ops: ops{write: forgetAddress}},
+		{Pattern: "forget-address/{name}", Fields: engine.Fields{"number": engine.Text}, Ops: ops{write: d.forgetAddress}},
 		{Pattern: "rotate-root/{name}", Ops: ops{write: d.rotateRoot}},
 		{Pattern: "roles", Ops: ops{list: folder.List(rolePrefix)}},
 		{

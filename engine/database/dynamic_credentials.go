@@ -98,20 +98,6 @@ func (u *dynamicUser) endAtReplicas(ctx context.Context, all []address) (ended [
 	return ended
 }
 
-// dropLocal removes the user at an address. Only the address that has created it must lead to its home.
-// forget is as in dropInEach.
-func (u *dynamicUser) dropLocal(ctx context.Context, at address, x LocalUsers, forget string) error {
-	home := u.Home
-	if !at.leadsToHome(u) {
-		home.Servers = 0
-	}
-	err := x.DropFrom(ctx, u.Username, home)
-	if errors.Is(err, ErrHomeMissing) && at.number == "" { // an earlier address has a number of its own
-		return fmt.Errorf("%w; if that server is gone for good, run %s%s", err, forget, u.Home.Instance)
-	}
-	return err
-}
-
 // locate checks that the database answers, and records where a revocation will find the user.
 func (u *dynamicUser) locate(ctx context.Context, x Database, creation []string) (err error) {
 	switch x := x.(type) {

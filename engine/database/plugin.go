@@ -128,6 +128,8 @@ type LocalUsers interface {
 	// DropFrom is like Drop. It fails with ErrHomeMissing unless it has reached the home, or has evidence
 	// that the home has restarted.
 	DropFrom(ctx context.Context, name string, home Home) error
+	// Instances returns the Home.Instance of each server that DropFrom reaches now.
+	Instances(ctx context.Context) ([]string, error)
 }
 
 // Home is the server that has created a user. It is empty in the leases of earlier releases.

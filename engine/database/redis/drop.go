@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,7 @@ type search struct {
 	anonymous  bool     // a server does not say who it is
 	sharded    bool     // a server belongs to a Redis Cluster
 	replicated bool     // a server has peers, or has taken over from another one
+	instances  []string // of the servers that were reached, except for the home
 	peers      []string // the addresses that the servers name
 	peerErr    error    // of the last peer that Grove cannot log in at
 }
@@ -57,6 +59,18 @@ func (s *server) DropFrom(ctx context.Context, name string, home database.Home) 
 	}
 	return database.ErrHomeMissing
 }
+
+// Instances implements database.LocalUsers.
+func (s *server) Instances(ctx context.Context) ([]string, error) {
+	result, err := s.searchUser(ctx, unusedName(), database.Home{})
+	if err != nil {
+		return nil, err
+	}
+	return result.instances, nil
+}
+
+// unusedName returns the name of a user that no server has.
+func unusedName() string { return "grove-check-" + rand.Text() }
 
 // searchUser deletes a user at the connection's address, and then at the peers, until it has reached the home.
 func (s *server) searchUser(ctx context.Context, name string, home database.Home) (*search, error) {
@@ -99,6 +113,9 @@ func (r *search) visit(c conn) error {
 	case state.instance() == r.home.Instance:
 		r.atHome = true
 		return nil
+	}
+	if !slices.Contains(r.instances, state.instance()) {
+		r.instances = append(r.instances, state.instance())
 	}
 	replication, err := c.info("replication")
 	if err != nil {

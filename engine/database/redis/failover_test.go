@@ -223,10 +223,67 @@ func TestOneStepForgetsAFormerPrimary(t *testing.T) {
 	p.replicate(p.first, p.second)
 	one, two := p.issue(), p.issue()
 	p.failover()
-	_, number, _ := strings.Cut(p.wantRevocation(one, "forget-address/c number=").Error(), "number=")
-	p.Write("forget-address/c", engine.Values{"number": number})
-	p.wantRevocation(one, "")
+	p.forgetAsTold(one)
 	p.wantRevocation(two, "")
+}
+
+// forgetAsTold runs the command from the error of a revocation, which then succeeds.
+func (p *pair) forgetAsTold(u issued) {
+	p.Helper()
+	message := p.wantRevocation(u, "forget-address/c number=").Error()
+	p.Write("forget-address/c", engine.Values{"number": message[strings.LastIndex(message, "=")+1:]})
+	p.wantRevocation(u, "")
+}
+
+// restartWithUsers returns two users of a primary that has restarted with them, and has its replica again.
+func (p *pair) restartWithUsers() (one, two issued) {
+	p.replicate(p.first, p.second)
+	one, two = p.issue(), p.issue()
+	p.run(p.first, "ACL", "SAVE")
+	p.restart(p.first)
+	p.run(p.first, "CONFIG", "SET", "masteruser", "admin", "masterauth", "admin", "repl-diskless-sync-delay", 0)
+	p.run(p.second, "REPLICAOF", "NO", "ONE")
+	p.replicate(p.first, p.second)
+	return one, two
+}
+
+func TestRevocationWaitsForARestartedServerThatWasForgotten(t *testing.T) {
+	p := newPair(t)
+	one, two := p.restartWithUsers()
+	p.forgetAsTold(one)
+	p.failover()
+	p.wantRevocation(two, "has not reached it")
+	p.replicate(p.second, p.first)
+	p.wantRevocation(two, "")
+	p.wantLogin(p.first, two.name, two.password, false)
+}
+
+func TestSuccessorCanBeForgottenToo(t *testing.T) {
+	p := newPair(t)
+	one, two := p.restartWithUsers()
+	p.forgetAsTold(one)
+	p.failover()
+	p.first.Stop()
+	p.forgetAsTold(two)
+}
+
+func TestForgettingARestartedServerKeepsAnEarlierAddress(t *testing.T) {
+	for name, retire := range map[string]func(*pair){
+		"deleted": func(p *pair) { p.Must(engine.Delete, "config/c", nil) },
+		"moved": func(p *pair) {
+			other := testservices.NewRedis(p.T, false)
+			p.Write("config/c", engine.Values{"host": other.Host, "port": int64(other.Port), "password": other.Password})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPair(t)
+			one, two := p.restartWithUsers()
+			retire(p)
+			p.forgetAsTold(one)
+			p.wantRevocation(two, "")
+			p.wantLogin(p.first, two.name, two.password, false)
+		})
+	}
 }
 
 func TestLeaseOfAMissingUserStaysUntilTheAccountMayAsk(t *testing.T) {

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 
@@ -58,6 +57,6 @@ func (c conn) missingRights(state info) (missing []string) {
 
 // tryRevocation shows more than ACL DRYRUN would, which knows nothing of a file that is read-only.
 func (c conn) tryRevocation() error {
-	_, _, err := c.deleteUser("grove-check-"+rand.Text(), new(saver))
+	_, _, err := c.deleteUser(unusedName(), new(saver))
 	return err
 }

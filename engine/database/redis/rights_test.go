@@ -82,6 +82,7 @@ func TestMissingRights(t *testing.T) {
 		"no right to save":            {nil, ofTheGuide + " -acl|save", "+acl|save"},
 		"a file that is not writable": {breakACLFile, ofTheGuide, "writable"},
 		"no ACL file":                 {noACLFile, "+@all", "set aclfile"},
+		"a broad account":             {noACLFile, "+@all -@admin +acl +config +info", "set aclfile"},
 		"the right to rewrite":        {noACLFile, ofTheGuide + " +config|rewrite", ""},
 		"no right to rewrite":         {noACLFile, ofTheGuide, "+config|rewrite"},
 		"no ACL file or right to ask": {noACLFile, "+acl +ping", "grant +info"},

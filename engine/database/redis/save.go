@@ -64,7 +64,8 @@ func (c conn) rewriteConfig() error {
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(rules, "+config|rewrite") {
+	// Redis 7.0 may spell the right out among the exceptions to +@all.
+	if !slices.Contains(rules, "+config|rewrite") || slices.Contains(rules, "+@all") {
 		return engine.Invalid("%s the configuration file may have it: set aclfile to a file with the output of "+
 			"ACL LIST. If CONFIG REWRITE is usual at this server, as with Sentinel, give Grove an account with "+
 			"exactly +acl +ping +info +config|rewrite instead", revivalRisk)
