@@ -3,8 +3,10 @@ package raftlog
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -36,6 +38,18 @@ func isDiskFull(err error) bool {
 // This state ends by itself when there is room again.
 func (s *Store) Full() bool {
 	return s.disk != nil && (s.disk.files.full.Load() || isDiskFull(s.disk.Blocked()))
+}
+
+// OnSnapshotRefused makes err the Failure if a full disk has kept the node from storing its leader's snapshot. No
+// append follows then that could fail. BoundaryLog.SetBoundary or the next append ends the failure.
+func (s *Store) OnSnapshotRefused(err error) {
+	if err == nil {
+		return
+	}
+	// Raft passes on only the text of some errors.
+	if text := err.Error(); strings.Contains(text, syscall.ENOSPC.Error()) || strings.Contains(text, syscall.EDQUOT.Error()) {
+		s.failures.set(fmt.Errorf("storing the leader's snapshot: %w", err))
+	}
 }
 
 // Filled yields a value when the disk has become full.

@@ -23,10 +23,11 @@ type Replica interface {
 	Stop(error)
 }
 
-// Disk is the part of raftlog.Store that the transport needs for votes and heartbeats.
+// Disk is the part of raftlog.Store that the transport needs for votes, heartbeats and snapshots.
 type Disk interface {
 	HoldTerm(term uint64) (release func())
 	Latency(now time.Time) raftlog.Latency
+	OnSnapshotRefused(error)
 }
 
 // raftReceiver passes incoming requests to Raft one at a time, and adds rules of the Raft paper
@@ -238,6 +239,7 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 	r.installing.Store(true)
 	defer r.installing.Store(false)
 	if err := r.replica.MarkUncommitted(end.Index); err != nil {
+		r.disk.OnSnapshotRefused(err)
 		rpc.Respond(nil, err)
 		return
 	}
@@ -267,6 +269,7 @@ func isInstalled(a raft.RPCResponse) bool {
 // snapshot as interrupted (DiscardInterrupted), although the leader relies on it.
 func (r *raftReceiver) checkInstalled(end raftlog.Position, before []string, a raft.RPCResponse) raft.RPCResponse {
 	if !isInstalled(a) {
+		r.disk.OnSnapshotRefused(a.Error)
 		r.replica.OnRestoreRefused(end, before)
 		return a
 	}

@@ -75,6 +75,8 @@ type fakeDisk struct {
 
 func (d fakeDisk) Latency(time.Time) raftlog.Latency { return raftlog.Latency{Pending: d.pending} }
 
+func (fakeDisk) OnSnapshotRefused(error) {}
+
 func (d fakeDisk) HoldTerm(term uint64) func() {
 	d.terms <- term
 	return func() { d.terms <- term }

@@ -215,7 +215,7 @@ func newTestFollower(t *testing.T, withBoundary bool, hooks raftlog.Hooks) *test
 	c.LocalID, c.Logger = "f", hclog.NewNullLogger()
 	c.HeartbeatTimeout, c.ElectionTimeout = time.Hour, time.Hour // never campaigns
 	none := func() uint64 { return 0 }
-	in := &raftReceiver{transport: net, toRaft: make(chan raft.RPC), replica: rep, firstIndex: store.FirstIndex, currentTerm: func() uint64 { return 3 }, lastIndex: none, commitIndex: none, silence: raftTimeout}
+	in := &raftReceiver{transport: net, disk: store, toRaft: make(chan raft.RPC), replica: rep, firstIndex: store.FirstIndex, currentTerm: func() uint64 { return 3 }, lastIndex: none, commitIndex: none, silence: raftTimeout}
 	in.hasStaleLeader = func() bool { return isCandidateWithLeader(f.raft.Load()) }
 	trans := Transport{NetworkTransport: net, receiver: in}
 	go in.forwardRequests(t.Context())

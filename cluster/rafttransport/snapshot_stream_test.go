@@ -14,6 +14,7 @@ func TestRaftDoesNotWaitForTheRestOfASnapshot(t *testing.T) {
 	for heartbeats, want := range map[int]time.Duration{0: leaderSilence, 20: raftTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			r := &raftReceiver{
+				disk:      fakeDisk{},
 				transport: new(raft.NetworkTransport), toRaft: make(chan raft.RPC), replica: slowReplica{},
 				dataDir: t.TempDir(), silence: leaderSilence,
 				currentTerm: func() uint64 { return 7 }, lastIndex: func() uint64 { return 1 },

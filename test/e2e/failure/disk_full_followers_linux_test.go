@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -48,6 +49,26 @@ func TestRotationOfTheAuthorityNamesFullDisks(t *testing.T) {
 		a, err := e2etest.Call(leader, "GET", "sys/grove/rotate-ca", c.Root, nil)
 		return err == nil && a.Status == 200 && strings.Contains(a.Raw, `"rotating":false`)
 	})
+}
+
+func TestFollowerWithoutRoomForASnapshotNamesItsDisk(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.startOnSmallDisks()
+	leader := c.AwaitLeader()
+	full := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
+	backup := filepath.Join(t.TempDir(), "backup.snap")
+	c.WantOutput(leader, 0, "", "operator", "raft", "snapshot", "save", backup)
+	fillDisk(t, full)
+	c.WantOutput(leader, 0, "", "operator", "raft", "snapshot", "restore", backup)
+	c.Await("the node names its full disk", func() bool {
+		a, err := e2etest.Call(full, "GET", "sys/health", "", nil)
+		return err == nil && strings.Contains(a.Raw, "disk_failed")
+	})
+	if err := os.Remove(ballast(full)); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitStatus(200, full, "GET", "auth/token/lookup-self", c.Root, nil)
 }
 
 // A node that cannot write its log learns of no revocation, although its link is up.
