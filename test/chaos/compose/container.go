@@ -48,9 +48,9 @@ func (v *faultTarget) boot(ctx context.Context, n *node) error {
 	return v.net.restore(ctx, n)
 }
 
-// fill fills the disk of the node.
+// fill fills the disk of the node. A second call only adds to the filler, so the disk has no room in between.
 func (n *node) fill() error {
-	f, err := os.OpenFile(n.filler(), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(n.filler(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
