@@ -201,7 +201,7 @@ func renewInEach(ctx context.Context, all []address, renew func(Database) error)
 func (d *backend) forgetAddress(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := nameOf(rq)
 	if len(rq.Text("number")) == HomeIDLength {
-		return nil, d.forgetHome(ctx, rq, name, rq.Text("number"))
+		return d.forgetHome(ctx, rq, name, rq.Text("number"))
 	}
 	folder := retiredPrefix + name + "/"
 	versions, databases := map[string]*retiredConfig{}, map[string]string{}

@@ -1,7 +1,6 @@
 package database
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,49 +43,52 @@ func (c *config) awaitedHomes(home Home) (awaited []Home) {
 		successors := c.Successors[homes[i].Instance]
 		for _, instance := range successors {
 			if !slices.ContainsFunc(homes, func(h Home) bool { return h.Instance == instance }) {
-				homes = append(homes, Home{Instance: instance, Servers: len(successors)})
+				homes = append(homes, Home{Instance: instance, Servers: max(len(successors), homes[i].Servers)})
 			}
 		}
 	}
 	return awaited
 }
 
-// forgetHome records that an instance has ended, in each version of a connection whose address answers.
-func (d *backend) forgetHome(ctx context.Context, rq *engine.Request, name, instance string) error {
+// forgetHome records that an instance has ended, in each version of a connection whose servers confirm that.
+func (d *backend) forgetHome(ctx context.Context, rq *engine.Request, name, instance string) (*engine.Response, error) {
 	all, err := d.addressesOf(rq, &dynamicUser{DB: name}, 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var failure error
-	recorded := false
+	var failures []error
 	for _, a := range all {
-		successors, err := a.instances(ctx)
+		successors, err := a.successorsOf(ctx, instance)
 		if err != nil {
-			failure = cmp.Or(failure, err)
-			continue
+			failures = append(failures, err)
+		} else if err := a.saveSuccessors(rq, name, instance, successors); err != nil {
+			return nil, err
 		}
-		if err := a.saveSuccessors(rq, name, instance, successors); err != nil {
-			return err
-		}
-		recorded = true
 	}
-	if recorded {
-		return nil
+	switch len(failures) {
+	case 0:
+		return nil, nil
+	case len(all):
+		return nil, failures[0]
 	}
-	return cmp.Or(failure, engine.Invalid("all addresses of connection %q are forgotten", name))
+	warning := fmt.Sprintf("one address of the connection still waits for that server: %v", failures[0])
+	return &engine.Response{Warnings: []string{warning}}, nil
 }
 
-// instances returns the servers behind an address.
-func (a address) instances(ctx context.Context) (instances []string, err error) {
+// successorsOf returns all servers behind an address, of which none may be the given instance.
+func (a address) successorsOf(ctx context.Context, instance string) (successors []string, err error) {
 	err = a.do(ctx, func(x Database) (err error) {
 		local, ok := x.(LocalUsers)
 		if !ok {
 			return engine.Invalid("this database has no servers with such a number: take it from the error of a revocation")
 		}
-		instances, err = local.Instances(ctx)
+		successors, err = local.Instances(ctx)
 		return err
 	})
-	return instances, err
+	if slices.Contains(successors, instance) {
+		return nil, engine.Invalid("Grove reaches that server again: retry the revocation")
+	}
+	return successors, err
 }
 
 // saveSuccessors marks a home as forgotten in the stored version of an address.

@@ -128,7 +128,7 @@ type LocalUsers interface {
 	// DropFrom is like Drop. It fails with ErrHomeMissing unless it has reached the home, or has evidence
 	// that the home has restarted.
 	DropFrom(ctx context.Context, name string, home Home) error
-	// Instances returns the Home.Instance of each server that DropFrom reaches now.
+	// Instances returns the Home.Instance of the server and of its peers. It fails unless it reaches them all.
 	Instances(ctx context.Context) ([]string, error)
 }
 
@@ -142,7 +142,7 @@ type Home struct {
 const HomeIDLength = 40
 
 // ErrHomeMissing reports that a user may still exist at a server that DropFrom has not reached.
-var ErrHomeMissing = engine.Unreachable("the server that has created the user is no longer at the connection's " +
+var ErrHomeMissing = engine.Unreachable("a server that may have the user is not at the connection's " +
 	"address, and Grove has not reached it among the replicas")
 
 // RightsChecker is implemented by a Database that can check the rights of its account.

@@ -66,6 +66,10 @@ func (s *server) Instances(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if result.peerErr != nil {
+		return nil, engine.Invalid("Grove must reach every replica, because one may be the restarted server, but %v; "+
+			"repair that, or delete the users there yourself and force their revocations", result.peerErr)
+	}
 	return result.instances, nil
 }
 

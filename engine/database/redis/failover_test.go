@@ -230,9 +230,57 @@ func TestOneStepForgetsAFormerPrimary(t *testing.T) {
 // forgetAsTold runs the command from the error of a revocation, which then succeeds.
 func (p *pair) forgetAsTold(u issued) {
 	p.Helper()
-	message := p.wantRevocation(u, "forget-address/c number=").Error()
-	p.Write("forget-address/c", engine.Values{"number": message[strings.LastIndex(message, "=")+1:]})
+	p.Write("forget-address/c", p.askedToForget(u))
 	p.wantRevocation(u, "")
+}
+
+// askedToForget returns the fields of the command in the error of a revocation.
+func (p *pair) askedToForget(u issued) engine.Values {
+	p.Helper()
+	message := p.wantRevocation(u, "forget-address/c number=").Error()
+	return engine.Values{"number": message[strings.LastIndex(message, "=")+1:]}
+}
+
+func (p *pair) wantRefusalToForget(fields engine.Values, text string) {
+	p.Helper()
+	if _, err := p.Do(engine.Write, "forget-address/c", fields); !strings.Contains(fmt.Sprint(err), text) {
+		p.Errorf("forget-address: got %v, want %q", err, text)
+	}
+}
+
+func TestRunningServerIsNotForgotten(t *testing.T) {
+	p := newPair(t)
+	p.replicate(p.first, p.second)
+	u := p.issue()
+	p.failover()
+	fields := p.askedToForget(u)
+	p.replicate(p.second, p.first)
+	p.wantRefusalToForget(fields, "reaches that server again")
+	p.wantRevocation(u, "")
+	p.wantLogin(p.first, u.name, u.password, false)
+}
+
+func TestNothingIsForgottenWhileAReplicaRefusesGrove(t *testing.T) {
+	p := newPair(t)
+	u, _ := p.restartWithUsers()
+	p.failover()
+	p.replicate(p.second, p.first)
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "off")
+	p.wantRefusalToForget(p.askedToForget(u), "must reach every replica")
+	p.run(p.first, "ACL", "SETUSER", p.first.Username, "on")
+	p.forgetAsTold(u)
+	p.wantLogin(p.first, u.name, u.password, false)
+}
+
+func TestSingleSuccessorDoesNotCountAsALoneServer(t *testing.T) {
+	p := newPair(t)
+	one, two := p.restartWithUsers()
+	p.second.Stop()
+	p.run(p.first, "CLIENT", "KILL", "TYPE", "replica")
+	p.forgetAsTold(one)
+	p.second.Restart(t)
+	p.failover()
+	p.wantRevocation(two, "has not reached it")
 }
 
 // restartWithUsers returns two users of a primary that has restarted with them, and has its replica again.
