@@ -25,6 +25,7 @@ type search struct {
 	sharded    bool     // a server belongs to a Redis Cluster
 	replicated bool     // a server has peers, or has taken over from another one
 	instances  []string // of the servers that were reached, except for the home
+	servers    int      // the most that one server counts, with itself
 	peers      []string // the addresses that the servers name
 	peerErr    error    // of the last peer that Grove cannot log in at
 }
@@ -66,11 +67,24 @@ func (s *server) Instances(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if result.peerErr != nil {
-		return nil, engine.Invalid("Grove must reach every replica, because one may be the restarted server, but %v; "+
-			"repair that, or delete the users there yourself and force their revocations", result.peerErr)
+	if gap := result.gap(); gap != "" {
+		return nil, engine.Invalid("Grove must reach every replica, because one may be the restarted server, but %s; "+
+			"repair that, or remove the users there with ACL DELUSER and ACL SAVE, and force their revocations", gap)
 	}
 	return result.instances, nil
+}
+
+// gap says why the search may have missed a server, or is empty.
+func (r *search) gap() string {
+	switch {
+	case r.peerErr != nil:
+		return r.peerErr.Error()
+	case r.anonymous:
+		return "its account lacks +info at one server"
+	case len(r.instances) < r.servers:
+		return "two addresses in INFO replication lead to one server, so replica-announce-ip or -port is wrong"
+	}
+	return ""
 }
 
 // unusedName returns the name of a user that no server has.
@@ -125,6 +139,7 @@ func (r *search) visit(c conn) error {
 	if err != nil {
 		return err
 	}
+	r.servers = max(r.servers, 1+len(replication.peers()))
 	r.sharded = r.sharded || state.mode() == clusterMode
 	r.replicated = r.replicated || replication.wasPromoted() || len(replication.peers()) > 0
 	for _, addr := range replication.peers() {

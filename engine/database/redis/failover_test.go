@@ -260,16 +260,22 @@ func TestRunningServerIsNotForgotten(t *testing.T) {
 	p.wantLogin(p.first, u.name, u.password, false)
 }
 
-func TestNothingIsForgottenWhileAReplicaRefusesGrove(t *testing.T) {
-	p := newPair(t)
-	u, _ := p.restartWithUsers()
-	p.failover()
-	p.replicate(p.second, p.first)
-	p.run(p.first, "ACL", "SETUSER", p.first.Username, "off")
-	p.wantRefusalToForget(p.askedToForget(u), "must reach every replica")
-	p.run(p.first, "ACL", "SETUSER", p.first.Username, "on")
-	p.forgetAsTold(u)
-	p.wantLogin(p.first, u.name, u.password, false)
+func TestNothingIsForgottenWhileAReplicaIsOutOfReach(t *testing.T) {
+	for want, hide := range map[string]func(*pair){
+		"repair that": func(p *pair) { p.run(p.first, "ACL", "SETUSER", p.first.Username, "off") },
+		"lacks +info": func(p *pair) { p.run(p.first, "ACL", "SETUSER", p.first.Username, "-info") },
+		"one server":  func(p *pair) { p.run(p.first, "CONFIG", "SET", "replica-announce-port", p.second.Port) },
+	} {
+		t.Run(want, func(t *testing.T) {
+			p := newPair(t)
+			u, _ := p.restartWithUsers()
+			p.failover()
+			fields := p.askedToForget(u)
+			hide(p)
+			p.replicate(p.second, p.first)
+			p.wantRefusalToForget(fields, want)
+		})
+	}
 }
 
 func TestSingleSuccessorDoesNotCountAsALoneServer(t *testing.T) {
