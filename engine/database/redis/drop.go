@@ -25,7 +25,8 @@ type search struct {
 	sharded    bool     // a server belongs to a Redis Cluster
 	replicated bool     // a server has peers, or has taken over from another one
 	instances  []string // of the servers that were reached, except for the home
-	servers    int      // the most that one server counts, with itself
+	replicas   int      // the sum of those that these servers list
+	servers    int      // how many must exist according to the lists
 	peers      []string // the addresses that the servers name
 	peerErr    error    // of the last peer that Grove cannot log in at
 }
@@ -132,14 +133,15 @@ func (r *search) visit(c conn) error {
 		r.atHome = true
 		return nil
 	}
-	if !slices.Contains(r.instances, state.instance()) {
-		r.instances = append(r.instances, state.instance())
-	}
 	replication, err := c.info("replication")
 	if err != nil {
 		return err
 	}
-	r.servers = max(r.servers, 1+len(replication.peers()))
+	if !slices.Contains(r.instances, state.instance()) {
+		r.instances = append(r.instances, state.instance())
+		r.replicas += len(replication.replicas())
+	}
+	r.servers = max(r.servers, 1+r.replicas, 1+len(replication.peers()))
 	r.sharded = r.sharded || state.mode() == clusterMode
 	r.replicated = r.replicated || replication.wasPromoted() || len(replication.peers()) > 0
 	for _, addr := range replication.peers() {
