@@ -42,8 +42,15 @@
 //
 // P20 compares latencies, so its verdict needs a machine with processor time to spare. The line
 // "processors" of the report has the times of the nodes, of the load and of all other processes, and
-// the idle share. The default rate can saturate two cores, with five containers and more so with
-// -regions.
+// the idle share. scripts/chaos sets rates that two cores carry: 50 for five containers, and 35 with
+// -regions. The nodes and the load then take about 60 % of both cores on average. Higher rates saturate
+// them, as the first minute of runs with five containers shows (-seed=2142591522):
+//
+//	rate  operations a second  nodes  load  others  idle  saturated samples
+//	600   812                  55 %   20 %  13 %    13 %  24 of 38
+//	300   823                  59 %   21 %  17 %     3 %  29 of 33
+//	100   560                  61 %   21 %  11 %     7 %  13 of 26
+//	70    515                  56 %   18 %   8 %    18 %   4 of 26
 //
 // If a run breaks P20, read that line first. With idle time left, the product is at fault. If most
 // samples are saturated, stop the other processes or lower -rate. The lines "usage" of the history
